@@ -1,17 +1,15 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"mime"
 	"net/http"
 	"os"
-	"runtime/debug"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/coding"
@@ -25,36 +23,37 @@ const (
 	// never sees the response.
 	lingerBytes = 16 << 20
 	lingerTime  = 2 * time.Second
-	// largeBody is the size above which request bodies count against a shared memory quota. While the quota
-	// is used up, such requests wait.
+	// largeBody is the size above which a rate-limited token may send only one body at a time. A slow body holds
+	// its memory for long, so the token could otherwise occupy the whole budget.
 	largeBody = 1 << 20
+	// bodyCopies is how many times a body is in memory while its request is handled: as text, as decoded values,
+	// as a record and as an entry of the log.
+	bodyCopies = 4
+	// bodyGrowth is the factor by which the buffer of a body grows. A client thus has to send a good part of the
+	// memory that it holds.
+	bodyGrowth = 4
 )
 
-// bodyLimits holds the size, time and memory limits for request bodies.
+// bodyLimits holds the size and time limits for request bodies.
 type bodyLimits struct {
 	maxBytes int
 	timeout  time.Duration
-	quota    *semaphore.Weighted // the memory quota for large bodies, in bytes
 }
 
 func newBodyLimits(cfg *Config) *bodyLimits {
-	quota := cfg.BodyMemory
-	if quota <= 0 {
-		// Use only a small share of the memory limit. A body is copied while its request is handled, so it
-		// takes more memory than the quota counts.
-		quota = max(min(debug.SetMemoryLimit(-1)/16, 256<<20), int64(cfg.MaxBodyBytes))
-	}
-	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, timeout: cfg.RequestTimeout, quota: semaphore.NewWeighted(quota)}
+	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, timeout: cfg.RequestTimeout}
 }
 
 // bodyReader reads the body of a request within the limits.
 type bodyReader struct {
 	limits *bodyLimits
-	// w is used to set the read deadline and to close the connection.
+	// w is used to set the deadlines, to close the connection and to charge the memory budget.
 	w   *response
 	buf []byte
-	// reserved is the number of bytes that this request holds of limits.quota.
-	reserved int64
+	// complete is true once buf holds the whole body.
+	complete bool
+	// large is true if the request has its turn in access.LargeBodies.
+	large bool
 }
 
 // expect sets the read deadline for the body, and rejects a Content-Length above the limit. Even routes
@@ -73,7 +72,8 @@ func (b *bodyReader) expect(r *http.Request) error {
 
 // discard reads the rest of a refused body, so that the client can receive the error.
 func (b *bodyReader) discard(r *http.Request) {
-	if r.ContentLength != 0 && r.Header.Get("Expect") == "" {
+	// A client that expects "100 Continue" sends nothing until the body is first read.
+	if r.ContentLength != 0 && (len(b.buf) > 0 || r.Header.Get("Expect") == "") {
 		b.w.setReadDeadline(time.Now().Add(lingerTime))
 		if _, err := io.CopyN(io.Discard, r.Body, lingerBytes); err != nil && !errors.Is(err, io.EOF) {
 			b.w.log.Debug("cannot discard the request body", "error", err)
@@ -83,6 +83,10 @@ func (b *bodyReader) discard(r *http.Request) {
 
 func (b *bodyReader) refuseTooLarge(r *http.Request) error {
 	b.discard(r)
+	return b.errTooLarge()
+}
+
+func (b *bodyReader) errTooLarge() error {
 	return fault.New(fault.PayloadTooLarge,
 		"body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
 }
@@ -96,42 +100,171 @@ func (b *bodyReader) readJSON(r *http.Request) ([]byte, error) {
 	return wire.TrimBOM(body), err
 }
 
-// read returns the decompressed body. It is valid until the handler returns.
+// read returns the decompressed body. It is valid until the handler returns. Further calls return the same body.
 func (b *bodyReader) read(r *http.Request) ([]byte, error) {
-	src, err := coding.Decompress(r)
+	if b.complete {
+		return b.buf, nil
+	}
+	compression, err := coding.Declared(r.Header)
 	if err != nil {
-		return nil, b.end(err)
+		return nil, err
 	}
-	defer src.Close()
 	defer func() { b.w.meter.received(len(b.buf) - int(max(r.ContentLength, 0))) }()
-	size := int(r.ContentLength)
-	if src != r.Body {
-		size = -1 // Content-Length is the compressed size, so the real size is unknown.
+	if err := b.receive(r); err != nil {
+		return nil, err
 	}
-	if size >= 0 && cap(b.buf) <= size {
-		if err := b.reserve(r.Context(), size); err != nil {
-			return nil, err
-		}
-		b.buf = make([]byte, 0, size+1) // The extra byte lets Read report EOF without growing the buffer.
+	if compression == coding.None {
+		err = b.reserveCopies(r, len(b.buf))
+	} else {
+		err = b.decompress(r, compression)
 	}
+	b.complete = err == nil
+	return b.buf, err
+}
+
+// receive reads the body into b.buf. The first bytes need no memory from the budget, so a client that announces a
+// body and sends next to nothing delays nobody.
+func (b *bodyReader) receive(r *http.Request) error {
 	for {
-		if size < 0 && len(b.buf) > largeBody {
-			if err := b.reserve(r.Context(), b.limits.maxBytes); err != nil {
-				return nil, err
+		if len(b.buf) == cap(b.buf) || len(b.buf) > smallTransfer && b.w.transfer.Held() == 0 {
+			if err := b.grow(r); err != nil {
+				b.w.transfer.Release()
+				b.buf = bytes.Clone(b.buf[:1]) // Free the buffer, but remember that the body has begun.
+				b.discard(r)
+				return err
 			}
 		}
-		if len(b.buf) == cap(b.buf) {
-			b.buf = append(b.buf, 0)[:len(b.buf)]
-		}
-		n, err := src.Read(b.buf[len(b.buf):cap(b.buf)])
+		n, err := b.readPart(r)
 		b.buf = b.buf[:len(b.buf)+n]
-		if len(b.buf) > b.limits.maxBytes {
-			return nil, b.refuseTooLarge(r)
-		}
-		if err != nil {
-			return b.buf, b.end(err)
+		switch {
+		case len(b.buf) > b.limits.maxBytes:
+			return b.refuseTooLarge(r)
+		case b.w.transfer.Ended() && r.ProtoMajor == 1:
+			b.w.closeConn()
+			return err
+		case err != nil:
+			return b.end(err)
 		}
 	}
+}
+
+// readPart reads into the free part of b.buf.
+func (b *bodyReader) readPart(r *http.Request) (int, error) {
+	if len(b.buf) <= smallTransfer {
+		return r.Body.Read(b.buf[len(b.buf):min(cap(b.buf), smallTransfer+1)])
+	}
+	// The reader of a chunked body returns only when the buffer is full or a chunk ends. Short reads let the budget
+	// see the progress of a slow client.
+	part := b.buf[len(b.buf):min(cap(b.buf), len(b.buf)+chunkSize)]
+	if r.ContentLength < 0 {
+		part = part[:min(len(part), smallTransfer)]
+	}
+	return b.w.transfer.Receive(func() (int, error) { return r.Body.Read(part) })
+}
+
+// grow makes room in b.buf for the next part of the body.
+func (b *bodyReader) grow(r *http.Request) error {
+	size, expected := int(r.ContentLength), int(r.ContentLength)
+	if size < 0 {
+		size, expected = b.limits.maxBytes, len(b.buf)*bodyGrowth
+	}
+	next := min(size, smallTransfer)
+	if len(b.buf) > smallTransfer {
+		if next = len(b.buf) * bodyGrowth; 2*next > size {
+			next = size
+		}
+		if err := b.reserve(r, max(len(b.buf), int(r.ContentLength)), next, expected*bodyCopies); err != nil {
+			return err
+		}
+	}
+	if cap(b.buf) <= next {
+		// The extra byte lets Read report EOF without growing the buffer.
+		b.buf = append(make([]byte, 0, next+1), b.buf...)
+	}
+	return nil
+}
+
+// decompress replaces b.buf with its content. It measures a large body first, so that the request holds no decoder
+// while it waits for memory.
+func (b *bodyReader) decompress(r *http.Request, c coding.Coding) error {
+	var content bytes.Buffer
+	size, err := c.Decompress(&content, b.buf, smallTransfer+1)
+	if size > smallTransfer {
+		size, err = c.Decompress(io.Discard, b.buf, int64(b.limits.maxBytes)+1)
+	}
+	if size > int64(b.limits.maxBytes) {
+		b.w.meter.received(int(size) - len(b.buf))
+		return b.errTooLarge()
+	}
+	if err == nil && size > smallTransfer {
+		if err := b.reserveCopies(r, int(size)); err != nil {
+			return err
+		}
+		content.Reset()
+		content.Grow(int(size) + bytes.MinRead)
+		_, err = c.Decompress(&content, b.buf, size)
+	}
+	if err != nil {
+		return fault.New(fault.InvalidArgument, "the body could not be read: %v", err)
+	}
+	b.buf = content.Bytes()
+	return nil
+}
+
+// reserveCopies obtains the memory for handling a body of the given size, which has arrived.
+func (b *bodyReader) reserveCopies(r *http.Request, size int) error {
+	if size <= smallTransfer {
+		return nil
+	}
+	if err := b.reserve(r, size, size*bodyCopies, 0); err != nil {
+		return err
+	}
+	b.w.setReadDeadline(time.Time{})
+	b.w.bodyBytes = int64(size * bodyCopies)
+	b.w.transfer.Take(b.w.bodyBytes) // Return what was reserved for a longer body.
+	return nil
+}
+
+// reserve waits until the request may hold n bytes, for a body of at least the given size. See budget.Transfer.Hold
+// for expected.
+func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
+	if size > largeBody && !b.large && b.w.meter != nil {
+		b.w.transfer.Yield()
+		if err := b.w.meter.enter(access.LargeBodies, b.limits.timeout/2); err != nil {
+			return err
+		}
+		b.large = true
+		b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
+	}
+	if b.w.transfer.TryHold(int64(n), int64(expected)) {
+		return nil
+	}
+	b.w.transfer.Urgent = continuesTransaction(r, b.buf)
+	b.w.setReadDeadline(time.Time{})
+	if err := b.awaitMemory(r.Context(), int64(n), int64(expected)); err != nil {
+		return err
+	}
+	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
+	return nil
+}
+
+// awaitMemory waits until the request may hold n bytes. The wait does not count against the time for the response.
+func (b *bodyReader) awaitMemory(ctx context.Context, n, expected int64) error {
+	b.w.setWriteDeadline(time.Time{})
+	err := b.w.transfer.Hold(ctx, n, expected, b.limits.timeout)
+	b.w.setWriteDeadline(time.Now().Add(requestPhases * b.limits.timeout))
+	return err
+}
+
+// continuesTransaction guesses from the start of its body whether r belongs to an SQL transaction. Such a request
+// must not queue for memory behind the writes that wait for its lock. A wrong guess only changes the order.
+func continuesTransaction(r *http.Request, start []byte) bool {
+	start = start[:min(len(start), smallTransfer)]
+	if isHrana(r.URL.Path) {
+		return bytes.Contains(start, []byte(`"baton":"`))
+	}
+	return strings.HasPrefix(r.URL.Path, "/v1/sql/") &&
+		(r.Header[stepHeader] != nil || bytes.Contains(start, []byte(`"transaction"`)))
 }
 
 // end converts the error from the last read of the body to an API error. For io.EOF, it clears the read
@@ -150,36 +283,6 @@ func (b *bodyReader) end(err error) error {
 		return fault.New(fault.RequestTimeout, "the body did not arrive within %s", b.limits.timeout)
 	}
 	return fault.New(fault.InvalidArgument, "the body could not be read: %v", err)
-}
-
-// reserve waits until the quota has room for a body of n bytes.
-func (b *bodyReader) reserve(ctx context.Context, n int) error {
-	if n <= largeBody || b.reserved > 0 {
-		return nil
-	}
-	wait := b.limits.timeout / 2
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	if err := b.w.meter.enter(access.LargeBodies, wait); err != nil {
-		b.w.closeConn() // The unread body makes the connection unusable.
-		return err
-	}
-	if err := b.limits.quota.Acquire(ctx, int64(n)); err != nil {
-		b.w.closeConn() // The unread body makes the connection unusable.
-		return fault.New(fault.Overloaded,
-			"no memory became available for this request within %s: other large requests are using it", wait)
-	}
-	b.reserved = int64(n)
-	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
-	return nil
-}
-
-// release returns the reserved bytes to the memory quota.
-func (b *bodyReader) release() {
-	if b.reserved > 0 {
-		b.limits.quota.Release(b.reserved)
-		b.reserved = 0
-	}
 }
 
 // isJSONType accepts application/json and application/*+json with any parameters.

@@ -173,8 +173,8 @@ func TestBodyCutShort(t *testing.T) {
 	}
 }
 
-// TestLargeBodiesShareQuota checks that concurrent large bodies stay within the memory quota, and that each
-// body is eventually accepted.
+// TestLargeBodiesShareQuota checks that concurrent large bodies stay within the memory budget and its one
+// overdraft, and that each body is eventually accepted.
 func TestLargeBodiesShareQuota(t *testing.T) {
 	t.Parallel()
 	const size = 2 << 20
@@ -183,36 +183,31 @@ func TestLargeBodiesShareQuota(t *testing.T) {
 		return "PUT /v1/state/" + key + " HTTP/1.1\r\nHost: n1\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: " +
 			strconv.Itoa(len(`{"value":1}`)+size) + "\r\n\r\n" + `{"value":1}` + pad
 	}
-	f := newFixture(t, func(cfg *Config) { cfg.MaxBodyBytes, cfg.BodyMemory = 4<<20, 3<<20 })
-	first, err := net.Dial("tcp", f.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer first.Close()
+	f := newFixture(t, func(cfg *Config) {
+		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.StallTimeout = 4<<20, 3<<20, time.Minute
+	})
 	text := body("first")
 	half := len(text) - 10
-	if _, err := io.WriteString(first, text[:half]); err != nil {
-		t.Fatal(err)
+	var unfinished []net.Conn
+	for i := range int64(2) {
+		unfinished = append(unfinished, f.stall(text[:half]))
+		testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used >= (i+1)*size })
 	}
-	testenv.Until(t, func() bool { // Wait until the server has reserved memory for the body.
-		free := f.server.router.bodies.quota.TryAcquire(size)
-		if free {
-			f.server.router.bodies.quota.Release(size)
-		}
-		return !free
-	})
 	answers := make(chan string, 3)
 	for _, key := range []string{"a", "b", "c"} {
 		go func() { answers <- f.raw(body(key)) }()
 	}
+	f.untilWaiting(3)
 	f.put("/v1/state/small", `{"value":1}`).want(t, 200, `{"key":"small","revision":1,"expires_at_ms":null}`)
 	select {
 	case answer := <-answers:
 		t.Errorf("answered before its turn: %s", answer)
 	default:
 	}
-	if _, err := io.WriteString(first, text[half:]); err != nil {
-		t.Fatal(err)
+	for _, c := range unfinished {
+		if _, err := io.WriteString(c, text[half:]); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for range 3 {
 		if answer := <-answers; !strings.HasPrefix(answer, "HTTP/1.1 200 ") {
@@ -226,9 +221,6 @@ func TestBodyQuotaTimeout(t *testing.T) {
 	f := newFixture(t, func(cfg *Config) {
 		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.RequestTimeout = 4<<20, 3<<20, 200*time.Millisecond
 	})
-	if !f.server.router.bodies.quota.TryAcquire(3 << 20) {
-		t.Fatal("somebody takes the memory")
-	}
-	defer f.server.router.bodies.quota.Release(3 << 20)
+	f.occupyBudget()
 	f.put("/v1/state/a", `{"value":1}`+strings.Repeat(" ", 2<<20)).want(t, 503, "overloaded")
 }

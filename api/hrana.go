@@ -58,6 +58,10 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 	if err != nil {
 		return err
 	}
+	w.repeatable = w.repeatable && !res.Stateful
+	if err := w.reserve(int64(cap(res.Body))); err != nil {
+		return err
+	}
 	h.queries.Add(float64(res.Queries))
 	h.statements.Add(float64(res.Writes))
 	if res.Offset > 0 {

@@ -54,12 +54,11 @@ func (r *request) init(req *http.Request, w *response, bodies *bodyLimits, timeo
 	w.annotator = r
 }
 
-// release frees the timer and the memory quota of the request.
+// release frees the timer of the request.
 func (r *request) release() {
 	if r.cancel != nil {
 		r.cancel()
 	}
-	r.body.release()
 }
 
 // reset clears everything but the buffers.

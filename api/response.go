@@ -5,11 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/api/wire"
 )
@@ -54,6 +56,16 @@ type response struct {
 	buf        bytes.Buffer
 	coding     coding.Coding     // the compression that the client accepts
 	compressor coding.Compressor // the active compressor, or nil if the body is not compressed
+
+	budget   *budget.Budget
+	transfer budget.Transfer
+	request  *http.Request
+	result   any // the result that replyChunked is sending
+	// repeatable is true if the handler has no effect, so that it can drop its result and be called again.
+	repeatable bool
+	// These are sizes in the memory budget: of the request's body, of the body together with the result, and of
+	// the last write.
+	bodyBytes, needed, buffered int64
 }
 
 // annotator adds the headers that are known only when a response starts.
@@ -62,6 +74,12 @@ type annotator interface{ annotate(http.Header) }
 // init prepares a new or reset response.
 func (w *response) init(rw http.ResponseWriter, requestID string, accepted coding.Coding, log *slog.Logger) {
 	w.ResponseWriter, w.requestID, w.coding, w.log = rw, requestID, accepted, log
+}
+
+// join makes the response to r, and the body of r, count against b.
+func (w *response) join(b *budget.Budget, r *http.Request) {
+	w.budget, w.request = b, r
+	w.transfer.Init(b, w)
 }
 
 // reset clears everything but the buffer.
@@ -80,6 +98,14 @@ func (w *response) WriteHeader(status int) {
 func (w *response) Write(b []byte) (int, error) {
 	w.start(http.StatusOK)
 	w.meter.sending(len(b))
+	if len(b) > smallTransfer || w.streaming || w.compressor != nil || w.buffered > 0 {
+		return w.writeWatched(b)
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+// writeBody writes b, compressed if compression is on.
+func (w *response) writeBody(b []byte) (int, error) {
 	if w.compressor != nil {
 		return w.compressor.Write(b)
 	}
@@ -129,7 +155,10 @@ func (w *response) reply(offset uint64, result any) error {
 func (w *response) replyChunked(offset uint64, result any) error {
 	w.setOffset(offset)
 	w.buf.Reset()
-	if err := json.MarshalWrite(chunkWriter{w}, result, wire.EncodeOptions); err != nil {
+	w.result = result
+	err := json.MarshalWrite(chunkWriter{w}, result, wire.EncodeOptions)
+	w.result = nil
+	if err != nil {
 		return err
 	}
 	if w.status == 0 {
@@ -150,6 +179,10 @@ func (c chunkWriter) Write(b []byte) (int, error) {
 		return len(b), nil
 	}
 	if w.status == 0 {
+		// The encoder has a buffer of its own, about as large as w.buf.
+		if err := w.reserve(footprint(reflect.ValueOf(w.result)) + 2*int64(w.buf.Cap())); err != nil {
+			return 0, err
+		}
 		w.Header()["Content-Type"] = jsonType
 		w.compress()
 	}
@@ -162,6 +195,11 @@ func (w *response) sendJSON(status int, v any) error {
 	w.buf.Reset()
 	if err := json.MarshalWrite(&w.buf, v, wire.EncodeOptions); err != nil {
 		return err
+	}
+	if w.buf.Len() >= chunkSize {
+		if err := w.reserve(int64(w.buf.Cap())); err != nil {
+			return err
+		}
 	}
 	w.send(status, jsonType, w.buf.Bytes())
 	return nil
@@ -186,16 +224,20 @@ func (w *response) send(status int, contentType []string, body []byte) {
 // compress turns on compression of the body if the client supports it. The caller must finish the body by
 // calling w.end.
 func (w *response) compress() {
-	if w.coding != coding.None {
+	if w.mayCompress() {
 		w.compressor = w.coding.Compress(w.ResponseWriter)
 	}
 }
+
+// mayCompress reports whether the client accepts compression and the node has memory to spare for it. A compressor
+// takes much more than most responses.
+func (w *response) mayCompress() bool { return w.coding != coding.None && !w.budget.UsedUp() }
 
 // end writes the rest of the body and releases the compressor.
 func (w *response) end(rest []byte) error {
 	_, err := w.Write(rest)
 	if w.compressor != nil {
-		err = errors.Join(err, w.coding.Finish(w.compressor))
+		err = errors.Join(err, w.watched(func() error { return w.coding.Finish(w.compressor) }))
 		w.compressor = nil
 	}
 	return err
@@ -203,7 +245,7 @@ func (w *response) end(rest []byte) error {
 
 // flush sends what has been written.
 func (w *response) flush() error {
-	if err := http.NewResponseController(w.ResponseWriter).Flush(); err != nil {
+	if err := w.watched(http.NewResponseController(w.ResponseWriter).Flush); err != nil {
 		return err
 	}
 	return w.meter.flushed()

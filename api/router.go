@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/api/httpd"
 	"github.com/kissvdb/kissvdb/api/metrics"
@@ -34,6 +35,7 @@ type router struct {
 	limiter   *access.Limiter
 	limits    *limits
 	bodies    *bodyLimits
+	budget    *budget.Budget
 	leaderURL func() string
 	staleness func() time.Duration
 
@@ -63,6 +65,7 @@ func newRouter(cfg *Config, n *node.Node, m *metrics.Set) *router {
 		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),
 		bodies:    newBodyLimits(cfg),
+		budget:    budget.New(cfg.BodyMemory, cfg.StallTimeout),
 		leaderURL: n.Members.LeaderURL,
 		staleness: n.Staleness,
 		log:       cfg.Logger,
@@ -97,6 +100,7 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 		x := rr.exchanges.Get().(*exchange)
 		w, r := &x.response, &x.request
 		w.init(rw, rr.headers.set(rw.Header(), req), coding.Accepted(req.Header["Accept-Encoding"]), rr.log)
+		w.join(rr.budget, req)
 		r.init(req, w, rr.bodies, rr.limits.timeout)
 		r.nodeStaleness = rr.staleness
 		defer rr.finish(x, measured, start)
@@ -194,7 +198,7 @@ func (rr *router) dispatch(rt *route) handler {
 		if r.scans() {
 			r.level.Meter = r.write.Meter
 		}
-		return rt.handler(w, r)
+		return r.handle(w)
 	})
 	return func(w *response, r *request) error {
 		if err := r.checkGrant(rt.grant); err != nil {
@@ -292,6 +296,7 @@ func (rr *router) fail(w *response, r *request, err error) {
 // and recycles the exchange. It must be deferred.
 func (rr *router) finish(x *exchange, measured *metrics.Route, start time.Time) {
 	w, r := &x.response, &x.request
+	w.transfer.Release()
 	r.release()
 	w.meter.release()
 	if cause := recover(); cause != nil {

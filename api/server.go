@@ -13,6 +13,7 @@
 //	router.go, route.go                      the steps of every request, and what a route declares
 //	request.go, params.go, body.go           a request, its query and its body
 //	response.go, download.go                 a response, and long responses
+//	memory.go, footprint.go                  how responses are charged to the memory budget
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, grants.go                       authentication and authorization
@@ -79,8 +80,8 @@ type Config struct {
 	MaxVectorBatch   int
 	MaxDocFind       int
 
-	// BodyMemory limits the total size of the large request bodies that are processed concurrently. Zero
-	// selects a share of the memory limit.
+	// BodyMemory is the size of the memory budget for request bodies, responses and the buffers of streams.
+	// Zero selects a share of the memory limit.
 	BodyMemory int64
 	// MaxConns is the maximum number of client connections; zero means no limit. SpareConns is the number
 	// of additional connections for health checks and maintenance; zero means 16.
@@ -100,6 +101,9 @@ type Config struct {
 	// StreamWriteTimeout is how long a write to a stream may block before the stream is closed. Zero means
 	// 2 minutes.
 	StreamWriteTimeout time.Duration
+	// StallTimeout is how long a client may stall a transfer while the memory budget is used up. Zero means 3
+	// seconds.
+	StallTimeout time.Duration
 }
 
 // These defaults replace zero values in Config.
@@ -107,7 +111,12 @@ const (
 	defaultSpareConns         = 16
 	defaultKeepalive          = 15 * time.Second
 	defaultStreamWriteTimeout = 2 * time.Minute
+	defaultStallTimeout       = 3 * time.Second
 )
+
+// requestPhases is how many times RequestTimeout a request may take in all: once each for receiving the body,
+// handling the request, and sending the response. Streams set their own deadlines.
+const requestPhases = 3
 
 // maxHeaderBytes is the base limit on the size of a request header. The function New raises the limit, to leave
 // room for a percent-encoded key in the path.
@@ -126,6 +135,7 @@ func New(cfg Config, n *node.Node) *Server {
 	cfg.SpareConns = cmp.Or(cfg.SpareConns, defaultSpareConns)
 	cfg.Keepalive = cmp.Or(cfg.Keepalive, defaultKeepalive)
 	cfg.StreamWriteTimeout = cmp.Or(cfg.StreamWriteTimeout, defaultStreamWriteTimeout)
+	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, defaultStallTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("component", "api", "node", n.ID())
 
 	draining, drain := context.WithCancel(context.Background())
@@ -137,11 +147,9 @@ func New(cfg Config, n *node.Node) *Server {
 		s.router.add(rt)
 	}
 	s.conns = httpd.New(httpd.Config{
-		Handler:       s,
-		ErrorResponse: s.router.headers.errorResponse,
-		// Allow one RequestTimeout each for receiving the body, handling the request, and sending the
-		// response. Streams set their own deadlines.
-		WriteTimeout:   3 * cfg.RequestTimeout,
+		Handler:        s,
+		ErrorResponse:  s.router.headers.errorResponse,
+		WriteTimeout:   requestPhases * cfg.RequestTimeout,
 		MaxHeaderBytes: maxHeaderBytes + 3*cfg.MaxKeyLen,
 		MaxConns:       cfg.MaxConns,
 		SpareConns:     cfg.SpareConns,

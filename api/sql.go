@@ -37,6 +37,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	w.repeatable = w.repeatable && tx == nil
 	h.queries.Inc()
 	var res record.SQLResult
 	var offset uint64
@@ -104,6 +105,9 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 
 // sendRows sends a complete result in the format of streamRows.
 func (h *sqlHandlers) sendRows(w *response, offset uint64, res *record.SQLResult, format rowFormat) error {
+	if err := w.reserve((&sqlRows{res, format}).footprint()); err != nil {
+		return err
+	}
 	w.setOffset(offset)
 	out := newRowStream(w, format, h.policy)
 	defer out.close()

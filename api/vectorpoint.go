@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"reflect"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
@@ -53,6 +54,9 @@ func (h *pointHandlers) get(w *response, r *request) error {
 func (h *pointHandlers) list(w *response, r *request) error {
 	ids, offset, err := h.store.IDs(r.deadline(), r.collection, r.level)
 	if err != nil {
+		return err
+	}
+	if err := w.reserve(footprint(reflect.ValueOf(ids))); err != nil {
 		return err
 	}
 	w.setOffset(offset)

@@ -19,11 +19,12 @@ import (
 // fsm never import each other.
 var floorPlan = map[string][]string{
 	"api": {
-		"api/access", "api/coding", "api/hrana", "api/httpd", "api/metrics", "api/wire", "fsm", "fsm/doc",
+		"api/access", "api/budget", "api/coding", "api/hrana", "api/httpd", "api/metrics", "api/wire", "fsm", "fsm/doc",
 		"fsm/event", "fsm/filter", "fsm/plan", "fsm/record", "fsm/search", "fsm/state", "fsm/vector",
 		"internal/fault", "internal/task", "node", "node/archive", "node/backup", "node/cluster",
 	},
 	"api/access":            {"fsm/doc", "fsm/filter", "fsm/record", "fsm/state", "internal/fault"},
+	"api/budget":            {"internal/admission", "internal/fault"},
 	"api/client":            {},
 	"api/client/clienttest": {"api", "api/client", "fsm/event", "internal/ports", "node"},
 	"api/client/sqldriver":  {"api/client", "internal/sqltext"},

@@ -21,7 +21,7 @@ const (
 	// Queries is the pool for SQL queries. A query keeps its concurrency slot until the client has read the
 	// rows.
 	Queries
-	// LargeBodies is the pool for requests that use the node's memory quota for large bodies.
+	// LargeBodies is the pool for requests whose bodies take much of the node's memory budget.
 	LargeBodies
 	// Patches is the pool for partial updates of a document or a vector. Even a small request of this kind
 	// can rewrite a large item.

@@ -2,6 +2,8 @@
 package coding
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -93,23 +95,38 @@ func (c Coding) Finish(compressor Compressor) error {
 // decompression.
 const maxWindow = 8 << 20
 
-// Decompress returns a reader of the decompressed body.
-func Decompress(r *http.Request) (decoded io.ReadCloser, err error) {
-	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
+// Declared returns the coding of a request body.
+func Declared(header http.Header) (Coding, error) {
+	switch encoding := header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
-		return r.Body, nil
+		return None, nil
 	case "gzip", "x-gzip":
-		decoded, err = gzip.NewReader(r.Body)
+		return Gzip, nil
 	case "zstd":
-		var d *zstd.Decoder
-		d, err = zstd.NewReader(r.Body,
-			zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
-		if err == nil {
-			decoded = d.IOReadCloser()
-		}
+		return Zstd, nil
 	default:
-		return nil, fault.New(fault.UnsupportedMediaType,
+		return None, fault.New(fault.UnsupportedMediaType,
 			"content encoding %q is not supported, only gzip and zstd", wire.Clip(encoding))
 	}
-	return decoded, err
+}
+
+// Decompress writes at most limit bytes of the decompressed body to w, and returns their number. c must not be None.
+func (c Coding) Decompress(w io.Writer, body []byte, limit int64) (int64, error) {
+	if c == Gzip {
+		r, err := gzip.NewReader(bytes.NewReader(body))
+		if errors.Is(err, io.EOF) {
+			return 0, nil // The body is empty.
+		}
+		if err != nil {
+			return 0, err
+		}
+		return io.Copy(w, io.LimitReader(r, limit))
+	}
+	r, err := zstd.NewReader(bytes.NewReader(body),
+		zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	return io.Copy(w, io.LimitReader(r, limit))
 }

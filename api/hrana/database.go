@@ -100,6 +100,7 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 func (d *database) retryWrite(
 	ctx context.Context, attempt func(context.Context, *node.Write) (offset uint64, err error),
 ) error {
+	d.totals.Stateful = true
 	w := node.Write{Meter: d.Meter, SQLLimits: record.SQLLimits{Trusted: d.Trusted}}
 	if err := w.SetIdempotencyKey(d.Principal, "hrana:"+rand.Text()); err != nil {
 		return err

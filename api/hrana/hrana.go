@@ -54,6 +54,8 @@ type Response struct {
 	Body            []byte
 	Offset          uint64 // the highest offset that any statement has seen
 	Queries, Writes int    // the numbers of read and write statements that were run
+	// Stateful is true if the request has tried to write or has used a transaction. Other requests may be run again.
+	Stateful bool
 }
 
 // Pipeline runs the requests in the body of a pipeline. If it returns an error, none of them has run.

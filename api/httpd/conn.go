@@ -24,6 +24,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err // net/http retries if the process is out of file descriptors.
 	}
+	limitUnsent(raw)
 	return &conn{Conn: raw, limiter: l.limiter, slot: l.limiter.acquire(raw), errorResponse: l.errorResponse}, nil
 }
 

@@ -17,6 +17,11 @@ import (
 const (
 	headerTimeout = 10 * time.Second // the time allowed for receiving a request header
 	idleTimeout   = 2 * time.Minute  // the time that a connection may be idle between requests
+
+	// The body of an HTTP/2 request that waits for its turn fills the stream's window. So that window is small, and
+	// the window of the connection covers all streams: the waiting requests must not hold up the other ones.
+	maxStreams   = 250
+	streamWindow = 128 << 10
 )
 
 // Config holds the settings of a Server.
@@ -53,7 +58,12 @@ func New(cfg Config) *Server {
 	protocols.SetUnencryptedHTTP2(true)
 	limiter := &limiter{maxClients: cfg.MaxConns, maxSpare: cfg.SpareConns}
 	return &Server{limiter: limiter, errorResponse: cfg.ErrorResponse, http: &http.Server{
-		Protocols:         protocols,
+		Protocols: protocols,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams:          maxStreams,
+			MaxReceiveBufferPerStream:     streamWindow,
+			MaxReceiveBufferPerConnection: maxStreams * streamWindow,
+		},
 		Handler:           cfg.Handler,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
@@ -100,6 +110,13 @@ func IsSpare(r *http.Request) bool {
 		panic(http.ErrAbortHandler)
 	}
 	return ok && s.spare.Load()
+}
+
+// Disconnect closes the connection of r, and thereby ends all its requests. It does not block.
+func Disconnect(r *http.Request) {
+	if s, ok := r.Context().Value(slotKey{}).(*slot); ok {
+		go s.conn.Close() // Closing a TLS connection writes to it.
+	}
 }
 
 // Claim counts the connection of r against the share of bearer until the connection is idle again. bearer

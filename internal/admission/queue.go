@@ -41,6 +41,7 @@ type Queue struct {
 	fresh, overdue list.List
 	patience       patience
 	excused        time.Time // waiters that arrived before this time are never refused
+	newestUntil    time.Time // until this time, the newest waiter is served first
 	stats          Stats
 }
 
@@ -284,6 +285,8 @@ func (q *Queue) serve(now time.Time) {
 func (q *Queue) next(now time.Time) (w *waiter, outlasted bool) {
 	oldest := q.oldest()
 	switch {
+	case q.fresh.Len() > 0 && now.Before(q.newestUntil):
+		return q.fresh.Back().Value.(*waiter), false
 	case oldest == nil || !q.patience.isShort(now):
 		return oldest, false
 	case q.patience.isOutlasted(now.Sub(oldest.arrived)):
@@ -337,6 +340,16 @@ func (q *Queue) Excuse() {
 	defer q.mu.Unlock()
 	if q.waiting() > 0 {
 		q.excused = time.Now().Add(time.Nanosecond)
+	}
+}
+
+// PreferNewest makes the queue serve its newest waiters first for the given time. It is for a queue whose older
+// waiters are likely to waste their turn.
+func (q *Queue) PreferNewest(d time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if until := time.Now().Add(d); q.waiting() > 0 && until.After(q.newestUntil) {
+		q.newestUntil = until
 	}
 }
 

@@ -1,0 +1,260 @@
+package budget
+
+import (
+	"context"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/admission"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+const (
+	// A transfer reserves at most 1/aheadShare of the budget for data that has not arrived yet.
+	aheadShare = 8
+	// maxRenewals limits how often the timeout of a wait starts anew because stalled transfers were ended.
+	maxRenewals = 10
+)
+
+// Direction tells whether a transfer reads from its client or writes to it.
+type Direction bool
+
+// These are the directions of a transfer.
+const (
+	Receiving Direction = false
+	Sending   Direction = true
+)
+
+// Client is the other end of a Transfer. Its methods are called concurrently with a blocked read or write, and must
+// not block.
+type Client interface {
+	// Interrupt makes the blocked read or write fail.
+	Interrupt(Direction)
+	// Disconnect closes the connection. It is called if Interrupt has had no effect.
+	Disconnect()
+}
+
+// Transfer is the share of one request in a Budget. It is not safe for concurrent use.
+type Transfer struct {
+	budget *Budget
+	client Client
+	// Urgent lets the transfer pass the waiters. It is for requests that the holders of the budget may wait for.
+	Urgent bool
+
+	stopWait context.CancelFunc // ends the context of grant
+
+	// While the transfer is blocked, the following fields are guarded by Budget.mu.
+	grant        *admission.Grant
+	overdraft    chan struct{} // the overdraft that the transfer holds, or nil
+	charged      int64         // the weight of grant
+	held         int64         // the part of charged that the request has declared to use
+	buffered     int64         // the memory that the blocked write keeps in use
+	index        int           // the position in Budget.blocked
+	direction    Direction
+	looks        int // how often the transfer was found blocked
+	stalledLooks int // how often it was found blocked since its last progress
+	progress     int // the number of bytes received since stalledLooks was last reset
+	ended        bool
+}
+
+// Init prepares a zero Transfer.
+func (t *Transfer) Init(b *Budget, c Client) { t.budget, t.client = b, c }
+
+// Held returns the number of bytes that the transfer holds.
+func (t *Transfer) Held() int64 { return t.held }
+
+// Take makes the transfer hold n bytes in all, even if that exceeds the budget. It is for memory that is already in
+// use and cannot be freed.
+func (t *Transfer) Take(n int64) {
+	t.held = n
+	t.charge(n)
+}
+
+// charge sets the weight of the transfer's grant without waiting.
+func (t *Transfer) charge(n int64) {
+	t.charged = n
+	if t.grant == nil {
+		t.grant = t.budget.queue.Take(n)
+		return
+	}
+	t.grant.Resize(n)
+}
+
+// TryHold is like Hold, but returns false instead of waiting.
+func (t *Transfer) TryHold(n, expected int64) bool {
+	switch {
+	case n <= t.charged:
+	case t.grant != nil || t.Urgent:
+		if !t.tryGrow(n) {
+			return false
+		}
+	default:
+		weight := t.firstWeight(n, expected)
+		if t.grant = t.budget.queue.TryAcquire(weight); t.grant == nil {
+			return false
+		}
+		t.charged = weight
+	}
+	t.held = n
+	return true
+}
+
+// Hold waits until the transfer may hold n bytes in all. expected is what it will probably need in the end. That
+// much is reserved at first, so that a transfer with a fast client waits only once.
+//
+// The timeout does not run out while stalled transfers are being ended. All errors are fault.Overloaded. The transfer
+// must be released before ctx ends, unless the caller has given up.
+func (t *Transfer) Hold(ctx context.Context, n, expected int64, timeout time.Duration) error {
+	if t.TryHold(n, expected) {
+		return nil
+	}
+	waitCtx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	defer close(done)
+	go t.budget.expire(cancel, timeout, done)
+	var err error
+	if t.grant != nil || t.Urgent {
+		err = t.grow(waitCtx, n)
+		cancel()
+	} else {
+		err = t.acquire(waitCtx, t.firstWeight(n, expected))
+		t.stopWait = cancel
+	}
+	switch {
+	case err == nil:
+		t.held = n
+	case waitCtx.Err() != nil && ctx.Err() == nil:
+		return fault.New(fault.Overloaded,
+			"no memory became available for this request within %s: other large requests are using it", timeout)
+	}
+	return err
+}
+
+// expire calls cancel once a whole timeout has passed in which no transfer was ended, unless done is closed first.
+func (b *Budget) expire(cancel func(), timeout time.Duration, done <-chan struct{}) {
+	for range maxRenewals {
+		before := b.Ended()
+		select {
+		case <-done:
+			return
+		case <-time.After(timeout):
+		}
+		if b.Ended() == before {
+			break
+		}
+	}
+	cancel()
+}
+
+func (t *Transfer) firstWeight(n, expected int64) int64 {
+	return max(n, min(expected, t.budget.queue.Stats().Capacity/aheadShare))
+}
+
+func (t *Transfer) acquire(ctx context.Context, weight int64) (err error) {
+	if t.grant, err = t.budget.queue.Acquire(ctx, weight); err == nil {
+		t.charged = weight
+	}
+	return err
+}
+
+// tryGrow raises the charge to n if there is room. It passes the waiters, because a transfer that has begun frees its
+// memory only by finishing.
+func (t *Transfer) tryGrow(n int64) bool {
+	t.budget.mu.Lock()
+	defer t.budget.mu.Unlock()
+	stats := t.budget.queue.Stats()
+	if t.overdraft == nil && stats.Used-t.charged+n > stats.Capacity {
+		return false
+	}
+	t.charge(n)
+	return true
+}
+
+// grow waits for room or for the overdraft, and raises the charge to n.
+func (t *Transfer) grow(ctx context.Context, n int64) error {
+	b := t.budget
+	overdraft := b.overdraft
+	if t.Urgent {
+		overdraft = b.urgentOverdraft
+	}
+	b.growing.Add(1)
+	defer b.growing.Add(-1)
+	retry := time.NewTicker(b.stall / stallLooks)
+	defer retry.Stop()
+	for !t.tryGrow(n) {
+		select {
+		case overdraft <- struct{}{}:
+			t.overdraft = overdraft
+		case <-retry.C:
+		case <-ctx.Done():
+			return fault.New(fault.Overloaded, "the request was canceled while it waited for memory")
+		}
+	}
+	return nil
+}
+
+// Yield lets another transfer exceed the budget. A request calls it before it waits for other requests.
+func (t *Transfer) Yield() {
+	if t.overdraft != nil {
+		<-t.overdraft
+		t.overdraft = nil
+	}
+}
+
+// Release returns all memory of the transfer. The transfer may be used again.
+func (t *Transfer) Release() {
+	t.grant.Release()
+	t.grant, t.charged, t.held = nil, 0, 0
+	t.Yield()
+	if t.stopWait != nil {
+		t.stopWait()
+		t.stopWait = nil
+	}
+}
+
+// Receive calls read, which reads from the client. If the budget ends the transfer, the error is a fault.Overloaded.
+func (t *Transfer) Receive(read func() (int, error)) (int, error) {
+	t.direction = Receiving
+	n, err := t.await(read)
+	if t.progress += n; t.progress >= minProgress {
+		t.progress, t.stalledLooks = 0, 0
+	}
+	return n, err
+}
+
+// Send calls write, which writes a limited number of bytes to the client. While write is blocked, the transfer is
+// charged at least buffered bytes. If the budget ends the transfer, the error is a fault.Overloaded.
+func (t *Transfer) Send(buffered int64, write func() (int, error)) (int, error) {
+	t.direction, t.buffered, t.stalledLooks = Sending, buffered, 0
+	n, err := t.await(write)
+	switch {
+	case t.charged <= t.held:
+	case t.held == 0:
+		t.Release()
+	default:
+		t.charge(t.held)
+	}
+	return n, err
+}
+
+// await calls f, which may block on the client, under the watch of the budget.
+func (t *Transfer) await(f func() (int, error)) (n int, err error) {
+	if t.ended {
+		return 0, t.errEnded()
+	}
+	t.budget.block(t)
+	defer func() {
+		t.budget.unblock(t)
+		if t.ended {
+			err = t.errEnded()
+		}
+	}()
+	return f()
+}
+
+// Ended reports whether the budget has ended the transfer.
+func (t *Transfer) Ended() bool { return t.ended }
+
+func (t *Transfer) errEnded() error {
+	return fault.New(fault.Overloaded,
+		"the transfer has stalled for %s, and other requests need its memory: send the request again", t.budget.stall)
+}

@@ -1,0 +1,33 @@
+//go:build linux || darwin
+
+package httpd
+
+import (
+	"crypto/tls"
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxUnsent is the number of bytes that the kernel may keep for a connection in addition to those in flight.
+const maxUnsent = 128 << 10
+
+// limitUnsent makes writes to c follow the pace of the client. By default, the kernel buffers megabytes, which count
+// against the memory of a container, and a write to a slow client then blocks for so long that the client seems to
+// have stalled. Errors are ignored, because the connection works without the limit.
+func limitUnsent(c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+	})
+}
