@@ -93,9 +93,8 @@ func TestStalledUploadsAreEnded(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, smallBudget)
 	const stalled = 40
-	var uploads []net.Conn
 	for range stalled {
-		uploads = append(uploads, f.stall(unfinishedPut("stalled")))
+		f.stall(unfinishedPut("stalled"))
 	}
 	f.untilWaiting(stalled / 2)
 	wantOK(t, "a patient upload", f.put("/v1/state/patient", valueOfSize(1e6)))
@@ -103,9 +102,6 @@ func TestStalledUploadsAreEnded(t *testing.T) {
 		t.Errorf("the patient upload waited until %d of %d stalled uploads were ended", ended, stalled)
 	}
 	f.get("/v1/state/stalled").want(t, 404, "not_found")
-	for _, c := range uploads {
-		c.(*net.TCPConn).SetLinger(0) // Reset the connection, so that the server does not read the rest.
-	}
 }
 
 // TestWaitOutlastsStalledUploads checks that the time spent behind stalled uploads does not count against a waiter.
