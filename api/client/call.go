@@ -48,6 +48,10 @@ type call struct {
 	insists bool
 	// staleAttempts counts the attempts that have ended because their node was stale.
 	staleAttempts int
+	// overloaded lists the endpoints that have had too much work for this call.
+	overloaded []*endpoint
+	// borrowed is set if the current attempt was taken from the retry budget.
+	borrowed bool
 }
 
 // do sends r, with retries, and unmarshals the response body into the last argument unless that argument is
@@ -143,6 +147,7 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		k.attempts++
 		sent := time.Now()
 		err := attempt(e)
+		k.noteLoad(e, err)
 		if err == nil {
 			return nil
 		}
@@ -160,12 +165,20 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		if next == giveUp {
 			return k.finalError(ctx, err)
 		}
-		wait := k.backoff(err, healthy)
-		if time.Since(start)+wait > k.core.cfg.RetryFor || (next == otherNode && !k.canFailOver()) ||
-			!sleep(ctx, wait) {
+		if next == otherNode && !k.canFailOver() || !k.awaitRetry(ctx, err, healthy, start.Add(k.core.cfg.RetryFor)) {
 			return k.finalError(ctx, err)
 		}
 	}
+}
+
+// awaitRetry waits until the attempt that has failed with err may be retried. It returns false if that is after
+// the deadline, or if the caller gives up first.
+func (k *call) awaitRetry(ctx context.Context, err error, healthy bool, deadline time.Time) bool {
+	if s := k.request.sql; s != nil && s.caller != nil && !k.unknown {
+		ctx = s.caller
+	}
+	wait := k.backoff(err, healthy)
+	return wait <= time.Until(deadline) && sleep(ctx, wait) && k.awaitBudget(ctx, err, deadline)
 }
 
 // destination returns which kind of node can answer the request soonest. Writes and linearizable reads go
@@ -180,12 +193,19 @@ func (k *call) destination() destination {
 	return toNear
 }
 
-// pick returns the endpoint for the next attempt, and whether it is healthy.
+// pick returns the endpoint for the next attempt, and whether it is healthy. If the destination leaves a choice, it
+// passes over the endpoints that were overloaded for this call.
 func (k *call) pick(to destination) (*endpoint, bool) {
 	if e := k.untried(); e != nil {
 		return e, false
 	}
-	return k.Client.pick(to, k.attempts)
+	e, healthy := k.Client.pick(to, k.attempts)
+	for range k.overloaded {
+		if slices.Contains(k.overloaded, e) {
+			e, healthy = k.Client.pick(to, k.attempts)
+		}
+	}
+	return e, healthy
 }
 
 func (c *Client) pick(to destination, failures int) (*endpoint, bool) {

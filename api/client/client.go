@@ -162,6 +162,7 @@ type core struct {
 
 	orphans orphans
 	strays  strays
+	budget  retryBudget
 	// reached is set once any endpoint has responded.
 	reached atomic.Bool
 

@@ -59,7 +59,7 @@ func (c *Client) awaitBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, 
 	go func() {
 		defer close(done)
 		defer cancel()
-		tx, err := c.sendBegin(detached, options)
+		tx, err := c.sendBegin(detached, ctx, options)
 		select {
 		case begun <- outcome{tx, err}:
 		case <-ctx.Done():
@@ -77,7 +77,7 @@ func (c *Client) awaitBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, 
 	}
 }
 
-func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
+func (c *Client) sendBegin(ctx, caller context.Context, options SQLTxOptions) (*SQLTx, error) {
 	body, err := encode(map[string]any{"mode": options.Mode, "timeout_ms": options.Timeout.Milliseconds()})
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 		// short timeout, so that it does not shorten the default lifetime.
 		r.sql.timeout = 0
 	}
-	r.sql.announcesDrafts = !c.core.cfg.NoDrafts
+	r.sql.announcesDrafts, r.sql.caller = !c.core.cfg.NoDrafts, caller
 	if err := c.do(ctx, r, &begun); err != nil {
 		return nil, err
 	}

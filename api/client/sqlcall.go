@@ -38,6 +38,9 @@ type sqlCall struct {
 	// node to answer statements before they are replicated. If the node then fails, the client resends those
 	// statements (see journal).
 	announcesDrafts bool
+	// caller is the context of the caller of Begin, whose request can outlive it. Once it is done, the request is
+	// retried only if an attempt may have taken the write lock.
+	caller context.Context
 
 	// The field "after" identifies the transaction's previous statement, in the format of the Kiss-Step
 	// header. It is empty if there is no such statement.

@@ -41,6 +41,16 @@ func TestJavaScriptPatience(t *testing.T) {
 	}
 }
 
+// TestJavaScriptOverload runs js/overload.test.js, which checks how the JavaScript client retries calls that
+// overloaded nodes refuse.
+func TestJavaScriptOverload(t *testing.T) {
+	t.Parallel()
+	needNode(t)
+	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/overload.test.js").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // TestJavaScriptStale runs js/stale.test.js, which checks how the JavaScript client leaves stale nodes, and
 // what its streams survive.
 func TestJavaScriptStale(t *testing.T) {

@@ -79,7 +79,7 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     date: number | undefined;
     retryable: boolean;
-    /** How long to wait before the next request, if the code is `rate_limited`. */
+    /** How long to wait before the next request, if the code is `rate_limited` or `overloaded`. */
     retry_after_ms: number | undefined;
     /** The index of the refused operation of a batch or transaction. */
     operation: number | undefined;
@@ -603,16 +603,6 @@ export class KissVDB {
     lines(method: string, path: string, call?: Call | undefined): AsyncGenerator<any, void>;
     #private;
 }
-export type Init = {
-    method: string;
-    headers: Headers;
-    body?: string;
-    signal: AbortSignal;
-};
-export type Answer = Pick<Response, 'status' | 'ok' | 'text'> & {
-    headers: Pick<Headers, 'get'>;
-    body?: Response['body'];
-};
 export type Wait = {
     /**
      * how long to wait; unlimited by default
@@ -622,6 +612,16 @@ export type Wait = {
      * ends the wait, in place of the client's signal
      */
     signal?: AbortSignal | undefined;
+};
+export type Init = {
+    method: string;
+    headers: Headers;
+    body?: string;
+    signal: AbortSignal;
+};
+export type Answer = Pick<Response, 'status' | 'ok' | 'text'> & {
+    headers: Pick<Headers, 'get'>;
+    body?: Response['body'];
 };
 export type Item<T = any> = {
     key: string;
@@ -765,6 +765,10 @@ export type Outcome = {
     };
 };
 /**
+ * a BigInt beyond 2^53
+ */
+export type Integer = number | bigint;
+/**
  * returns a result for each call
  */
 export type SendGroup = (offer: Offer, signal: AbortSignal) => Promise<any[]>;
@@ -796,10 +800,6 @@ export type Group = {
      */
     offer?: Offer | undefined;
 };
-/**
- * a BigInt beyond 2^53
- */
-export type Integer = number | bigint;
 /**
  * A `read` is spread over the nodes, whereas a
  *   `pinned` read goes where the writes go. `status` and `discovery` ask a node about itself and the members, which a
@@ -1079,6 +1079,11 @@ export type Step = {
      */
     announcesDrafts?: boolean | undefined;
     /**
+     * the signal of the caller of a begin request, which does not abort that request; once
+     * it aborts, the request is retried only if an attempt may have taken the write lock
+     */
+    caller?: AbortSignal | undefined;
+    /**
      * the position of the transaction's previous statement
      */
     after?: string | undefined;
@@ -1162,6 +1167,10 @@ export type Node = {
      * the readiness probe in progress
      */
     asked?: Promise<boolean> | undefined;
+    /**
+     * when a readiness probe has last succeeded
+     */
+    readyAt?: number | undefined;
     /**
      * the shared ping in progress
      */

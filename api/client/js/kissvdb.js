@@ -53,7 +53,7 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     this.date = details.date;
     this.retryable = retryable;
-    /** How long to wait before the next request, if the code is `rate_limited`. */
+    /** How long to wait before the next request, if the code is `rate_limited` or `overloaded`. */
     this.retry_after_ms = details.retry_after_ms;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;
@@ -97,6 +97,386 @@ function orUndefined(result) {
   return result.catch(error => {
     if (error.code !== 'not_found') throw error;
   });
+}
+
+// Ids that are ordered by time.
+
+/**
+ * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with the timestamps of evicted keys. The UUID
+ * need only be unique, not unpredictable, so Math.random suffices.
+ * @param {number} time in ms
+ * @param {number} [fraction] 12 bits that order the UUIDs of one ms
+ */
+function uuid(time, fraction = Math.floor(Math.random() * 0x1000)) {
+  const hex = time.toString(16).padStart(12, '0'), order = fraction.toString(16).padStart(3, '0');
+  const digit = () => Math.floor(Math.random() * 16).toString(16);
+  const random = (/** @type {number} */ length) => Array.from({ length }, digit).join('');
+  return `${hex.slice(0, 8)}-${hex.slice(8)}-7${order}-8${random(3)}-${random(12)}`;
+}
+
+// JSON encoding and parsing without loss of precision, and special values that the nodes interpret.
+
+/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
+
+/** The objects that `storeTime` has returned. The set tells them from user data that has a `$now` field. */
+const STORE_TIMES = new WeakSet();
+
+/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
+ *  the error is `invalid_argument`.
+ *  @type {(offset_ms?: number) => {$now: number}} */
+export function storeTime(offset_ms = 0) {
+  const time = { $now: offset_ms };
+  STORE_TIMES.add(time);
+  return time;
+}
+
+/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
+ *  @type {(value: any) => {$literal: any}} */
+export function literal(value) { return { $literal: value }; }
+
+/** JSON text that is sent verbatim. In arithmetic, it acts as the nearest number. */
+class Literal {
+  /** @param {string} text */
+  constructor(text) {
+    this.text = text;
+    // These functions are own properties so that structuredClone throws instead of returning an ordinary object.
+    this.valueOf = this.toJSON = () => Number(text);
+  }
+}
+
+/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+ *  @type {(number: number) => unknown} */
+export function real(number) {
+  if (!Number.isFinite(number)) throw invalid(`${number} is not a finite number`);
+  return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
+}
+
+/** The prefix of the placeholders for literals while JSON is parsed or serialized. */
+const MARK = uuid(0);
+
+/**
+ * Serializes a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
+ * @param {any} body
+ * @param {boolean} [exact] ignore a `toJSON` of BigInts
+ * @param {object[]} [updates] the parts of `body` that may contain `storeTime()`
+ */
+function stringify(body, exact = false, updates = []) {
+  /** @type {string[]} */ const literals = [];
+  const timed = new Set(updates);
+  const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
+    const own = this[name]; // This is the value before its toJSON method was applied.
+    if (timed.has(this) && name !== '$literal') {
+      if (typeof value === 'object') timed.add(value);
+    } else if (STORE_TIMES.has(value)) {
+      throw invalid('storeTime() works only in the filter and set of updateMatching, outside literal()');
+    }
+    if (own instanceof Literal) return MARK + (literals.push(own.text) - 1);
+    const integer = exact && typeof own === 'bigint' ? own : value;
+    if (typeof integer === 'bigint') return MARK + (literals.push(`${integer}`) - 1);
+    if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
+    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
+  });
+  return literals.length ? text.replace(new RegExp(`"${MARK}(\\d+)"`, 'g'), (_, i) => literals[i]) : text;
+}
+
+/**
+ * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
+ * precision or range of a number becomes a Literal. `exact` reports whether there was either.
+ * @param {string} text
+ * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, even if a number would print the same digits
+ */
+function parseExactly(text, unsafe = false) {
+  const integer = /^-?\d+$/;
+  const rounded = (/** @type {string} */ token) => (integer.test(token)
+    ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
+    : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
+  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
+    number && rounded(number) ? `"${MARK}${number}"` : token
+  ));
+  const value = JSON.parse(marked, (_, value) => {
+    if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
+    const token = value.slice(MARK.length);
+    return integer.test(token) ? BigInt(token) : new Literal(token);
+  });
+  return { value, exact: marked !== text };
+}
+
+/** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
+ *  @type {(text: string) => any} */
+const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
+
+/** Parses an item, several items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
+ *  @type {(text: string) => any} */
+function parseCounters(text) {
+  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all?.results ?? all].flat();
+  if (!/"value":-?\d{16}/.test(text)) return parsed;
+  const rounded = items(parsed);
+  items(parseExactly(text).value).forEach((item, i) => {
+    if (typeof item?.value === 'bigint' && 'revision' in item) rounded[i].value = item.value;
+  });
+  return parsed;
+}
+
+// Checks of arguments, before anything is sent.
+
+/** The valid field names of objects in which the nodes would not notice an unknown field. */
+const OPTIONS = {
+  client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
+  put: ['ttl_ms', 'keep_ttl', 'if_revision'],
+  add: ['min', 'max', 'ttl_ms'],
+  wait: ['wait_ms', 'signal'],
+  item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
+  point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
+  search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
+    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match', 'syntax', 'text_weight'],
+  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
+  /** The fields that an operation of a transaction may have, in addition to the fields in `item` and `point`. */
+  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
+    'big_integers'],
+  /** @type {Record<string, string[]>} The complete field lists of operations that the lists above do not cover. */
+  operations: {
+    'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+    'vector.upsert_batch': ['op', 'collection', 'items'],
+    'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
+    'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
+    'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
+    'doc.update': ['op', 'collection', 'filter', 'sort', 'limit', 'set', 'unset', 'add', 'upsert', 'expect_documents'],
+  },
+  statement: ['sql', 'params', 'expect_rows'],
+};
+
+/** Validates `options` and returns it. It throws for an option that is not in `names`, or that `checkValues` rejects.
+ *  @type {<T>(options: T, names?: string[]) => T} */
+function checkOptions(options, names = []) {
+  if (names.length && options && typeof options !== 'object') {
+    throw invalid(`options must be an object, not a ${typeof options}; known are ${names.join(', ')}`);
+  }
+  for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
+    if (value === undefined || names.includes(name)) continue;
+    throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
+  }
+  return checkValues(options);
+}
+
+/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter or a
+ *  condition.
+ *  @type {<T>(members: T) => T} */
+function checkValues(members) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
+    'set', 'add', 'by', 'min', 'max', 'expect_documents', 'text_weight']) {
+    const value = /** @type {any} */ (members)?.[name];
+    if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
+  }
+  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
+  for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
+    if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
+    throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
+  }
+  // A search may have nested options.
+  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
+  return members;
+}
+
+/** Throws unless `ms` is a whole number of at least `least`.
+ *  @type {(name: string, ms: number, least: number) => void} */
+function checkDuration(name, ms, least) {
+  if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
+}
+
+/**
+ * A replacer for JSON.stringify that throws for a value that JSON would drop or alter.
+ * @this {any}
+ * @param {string} name
+ * @param {any} value
+ */
+function lossless(name, value) {
+  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
+  if (type === 'BigInt' || own instanceof Literal) return null;
+  if (type === 'Object') {
+    const hidden = !Object.keys(value).length
+      && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
+    if (hidden) refuse('an object without properties of its own');
+    if (Object.getOwnPropertySymbols({ ...value }).length) refuse('an object with a symbol as a key');
+  } else if (type === 'Undefined' || type === 'Number' ? !Number.isFinite(Number(value))
+    : own !== null && value === null) {
+    refuse(String(own));
+  } else if (!['Null', 'Boolean', 'Number', 'String', 'Array'].includes(type) && !ArrayBuffer.isView(value)) {
+    refuse(`of type ${type}`);
+  }
+  return value;
+}
+
+/** Wraps the methods of a class so that they fail if an extra argument holds options. JavaScript would ignore the
+ *  argument, so `drop(filter)` would delete everything. `parameters` maps each method name to its arity.
+ *  @type {(type: Function, parameters: Record<string, number>) => void} */
+function refuseOptions({ prototype }, parameters) {
+  for (const [name, count] of Object.entries(parameters)) {
+    const method = prototype[name];
+    prototype[name] = function (/** @type {any[]} */ ...args) {
+      try {
+        checkOptions(args[count]);
+      } catch (error) {
+        if (name === 'list' || name === 'rows') throw error; // These methods do not return a promise.
+        return Promise.reject(error);
+      }
+      return method.apply(this, args);
+    };
+  }
+}
+
+// Deadlines and abort signals.
+
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMER = 2 ** 31 - 1;
+
+/**
+ * @typedef {object} Wait
+ * @property {number} [wait_ms] how long to wait; unlimited by default
+ * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
+ */
+
+/** Returns the abort signal and the deadline for a call that waits. The deadline is a `performance.now` time.
+ *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
+function waitOptions(options, client) {
+  if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
+  const { wait_ms = Infinity, signal = client.signal } = checkOptions(options, OPTIONS.wait);
+  if (typeof wait_ms !== 'number' || !(wait_ms >= 0)) throw invalid('wait_ms must be a number that is not negative');
+  return { signal, deadline: performance.now() + wait_ms };
+}
+
+/** Returns a controller that aborts when one of `signals` does, or at `deadline`, a `performance.now` time. It holds a
+ *  timer until it is aborted.
+ *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
+function until(deadline, ...signals) {
+  const controller = new AbortController();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+  const check = () => {
+    const left = deadline - performance.now(), cause = signals.find(signal => signal?.aborted);
+    if (cause || !(left > 0)) controller.abort(cause?.reason);
+    else timer = setTimeout(check, Math.min(Math.ceil(left), MAX_TIMER));
+  };
+  signals.forEach(signal => signal?.addEventListener('abort', check));
+  controller.signal.addEventListener('abort', () => {
+    clearTimeout(timer);
+    signals.forEach(signal => signal?.removeEventListener('abort', check));
+  });
+  check();
+  return controller;
+}
+
+/** Resolves when a signal has aborted.
+ *  @type {(signal: AbortSignal) => Promise<unknown>} */
+const aborted = async signal => signal.aborted
+  || new Promise(resolve => signal.addEventListener('abort', resolve));
+
+/** Waits for ms, or rejects when the signal aborts.
+ *  @type {(ms: number, signal?: AbortSignal) => Promise<void>} */
+async function sleep(ms, signal) {
+  await aborted(until(performance.now() + ms, signal).signal);
+  signal?.throwIfAborted();
+}
+
+/** Returns the result of `work`. If `signal` aborts first, it rejects at once, lets `work` finish in the background,
+ *  and passes the result to `undo`.
+ *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
+async function shielded(work, undo, signal) {
+  signal?.throwIfAborted();
+  const result = work(), wait = until(Infinity, signal);
+  await Promise.race([result, aborted(wait.signal)]).finally(() => wait.abort());
+  if (signal?.aborted) result.then(undo).catch(() => {});
+  signal?.throwIfAborted();
+  return result;
+}
+
+// The budget that keeps the retries of a client from multiplying the load on an overloaded cluster. The Go and Python
+// clients have the same budget, with the same constants.
+
+/** What a served request adds to the budget, and the limit of the budget. */
+const RETRIES_PER_SUCCESS = 0.1, MAX_RETRIES = 100;
+/**
+ * What a retry from the budget adds if it is served. It exceeds the retry's cost, so that the waiting calls follow
+ * quickly once an overload has ended.
+ */
+const RETRIES_PER_SERVED_RETRY = 1.5;
+/**
+ * The budget also grows with time up to a reserve, so that a few calls never wait for it, and so that a client without
+ * successes notices the end of an overload.
+ */
+const RETRIES_PER_SECOND = 5, RESERVED_RETRIES = 10;
+/**
+ * The longest time that a retry waits for the budget, in ms. Most callers that give up do so sooner, while a patient
+ * call still gets a dozen attempts in a minute.
+ */
+const MAX_HOLD = 4_000;
+/** A waiting retry looks at the budget at intervals that double within these bounds. */
+const MIN_HOLD_PAUSE = 50, MAX_HOLD_PAUSE = 500;
+
+/** A retry after an overload takes one unit, and earns more if it is served, so retries are free while they help. */
+class RetryBudget {
+  #retries = 0;
+  #grownAt = -Infinity;
+
+  /** Takes one retry from the budget, and returns whether there was one. */
+  take() {
+    const now = performance.now(), grown = this.#retries + RETRIES_PER_SECOND * (now - this.#grownAt) / 1_000;
+    this.#retries = Math.max(this.#retries, Math.min(grown, RESERVED_RETRIES));
+    this.#grownAt = now;
+    if (this.#retries < 1) return false;
+    this.#retries--;
+    return true;
+  }
+
+  /** Records a served request.
+   *  @param {boolean} borrowed whether the request was a retry that was taken from the budget */
+  reward(borrowed) {
+    this.#retries = Math.min(this.#retries + (borrowed ? RETRIES_PER_SERVED_RETRY : RETRIES_PER_SUCCESS), MAX_RETRIES);
+  }
+}
+
+/** One call's use of the budget. */
+class Allowance {
+  #budget;
+  #exempt;
+  #borrowed = false;
+
+  /**
+   * @param {RetryBudget} budget
+   * @param {boolean} exempt whether the call is retried regardless of the budget
+   */
+  constructor(budget, exempt) {
+    this.#budget = budget;
+    this.#exempt = exempt;
+  }
+
+  /** Records the outcome of an attempt. An error such as `not_found` counts as served: the node has done the work.
+   *  @param {unknown} [error] */
+  note(error) {
+    const fromNode = error instanceof KissVDBError && !(error instanceof ProxyError);
+    if (!error || (fromNode && !error.retryable && Number(error.status) < 500)) this.#budget.reward(this.#borrowed);
+    this.#borrowed = false;
+  }
+
+  /** Waits until the attempt that has failed with `error` may be retried. Returns false if the deadline passes first.
+   *  @type {(error: KissVDBError, deadline: number, signal?: AbortSignal) => Promise<boolean>} */
+  async wait(error, deadline, signal) {
+    if (this.#exempt || !isOverload(error)) return true;
+    for (let pause = MIN_HOLD_PAUSE, start = performance.now(); ; pause = Math.min(2 * pause, MAX_HOLD_PAUSE)) {
+      this.#borrowed = this.#budget.take();
+      if (this.#borrowed || performance.now() - start >= MAX_HOLD) return true;
+      if (Date.now() >= deadline) return false;
+      await sleep(Math.min(pause * (0.5 + Math.random()), deadline - Date.now()), signal);
+    }
+  }
+}
+
+/** Returns whether an error says that a node has too much work. A wait for the SQL write lock is no work.
+ *  @type {(error: unknown) => boolean} */
+function isOverload(error) {
+  if (error instanceof ProxyError) return error.status === 429 || error.status === 503;
+  if (!(error instanceof KissVDBError)) return false;
+  return error.code === 'timeout' || (error.code === 'overloaded' && error.sqlite_code !== 'SQLITE_BUSY');
 }
 
 // Groups of calls that wait while other requests are in flight.
@@ -409,124 +789,6 @@ function answerOf({ statusCode: status, headers }, parts, limit) {
   return { status, ok: status >= 200 && status < 300, headers: { get }, text };
 }
 
-// Ids that are ordered by time.
-
-/**
- * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with the timestamps of evicted keys. The UUID
- * need only be unique, not unpredictable, so Math.random suffices.
- * @param {number} time in ms
- * @param {number} [fraction] 12 bits that order the UUIDs of one ms
- */
-function uuid(time, fraction = Math.floor(Math.random() * 0x1000)) {
-  const hex = time.toString(16).padStart(12, '0'), order = fraction.toString(16).padStart(3, '0');
-  const digit = () => Math.floor(Math.random() * 16).toString(16);
-  const random = (/** @type {number} */ length) => Array.from({ length }, digit).join('');
-  return `${hex.slice(0, 8)}-${hex.slice(8)}-7${order}-8${random(3)}-${random(12)}`;
-}
-
-// JSON encoding and parsing without loss of precision, and special values that the nodes interpret.
-
-/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
-
-/** The objects that `storeTime` has returned. The set tells them from user data that has a `$now` field. */
-const STORE_TIMES = new WeakSet();
-
-/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
- *  the error is `invalid_argument`.
- *  @type {(offset_ms?: number) => {$now: number}} */
-export function storeTime(offset_ms = 0) {
-  const time = { $now: offset_ms };
-  STORE_TIMES.add(time);
-  return time;
-}
-
-/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
- *  @type {(value: any) => {$literal: any}} */
-export function literal(value) { return { $literal: value }; }
-
-/** JSON text that is sent verbatim. In arithmetic, it acts as the nearest number. */
-class Literal {
-  /** @param {string} text */
-  constructor(text) {
-    this.text = text;
-    // These functions are own properties so that structuredClone throws instead of returning an ordinary object.
-    this.valueOf = this.toJSON = () => Number(text);
-  }
-}
-
-/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
- *  @type {(number: number) => unknown} */
-export function real(number) {
-  if (!Number.isFinite(number)) throw invalid(`${number} is not a finite number`);
-  return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
-}
-
-/** The prefix of the placeholders for literals while JSON is parsed or serialized. */
-const MARK = uuid(0);
-
-/**
- * Serializes a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
- * @param {any} body
- * @param {boolean} [exact] ignore a `toJSON` of BigInts
- * @param {object[]} [updates] the parts of `body` that may contain `storeTime()`
- */
-function stringify(body, exact = false, updates = []) {
-  /** @type {string[]} */ const literals = [];
-  const timed = new Set(updates);
-  const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
-    const own = this[name]; // This is the value before its toJSON method was applied.
-    if (timed.has(this) && name !== '$literal') {
-      if (typeof value === 'object') timed.add(value);
-    } else if (STORE_TIMES.has(value)) {
-      throw invalid('storeTime() works only in the filter and set of updateMatching, outside literal()');
-    }
-    if (own instanceof Literal) return MARK + (literals.push(own.text) - 1);
-    const integer = exact && typeof own === 'bigint' ? own : value;
-    if (typeof integer === 'bigint') return MARK + (literals.push(`${integer}`) - 1);
-    if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
-    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
-  });
-  return literals.length ? text.replace(new RegExp(`"${MARK}(\\d+)"`, 'g'), (_, i) => literals[i]) : text;
-}
-
-/**
- * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
- * precision or range of a number becomes a Literal. `exact` reports whether there was either.
- * @param {string} text
- * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, even if a number would print the same digits
- */
-function parseExactly(text, unsafe = false) {
-  const integer = /^-?\d+$/;
-  const rounded = (/** @type {string} */ token) => (integer.test(token)
-    ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
-    : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
-  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
-    number && rounded(number) ? `"${MARK}${number}"` : token
-  ));
-  const value = JSON.parse(marked, (_, value) => {
-    if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
-    const token = value.slice(MARK.length);
-    return integer.test(token) ? BigInt(token) : new Literal(token);
-  });
-  return { value, exact: marked !== text };
-}
-
-/** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
- *  @type {(text: string) => any} */
-const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
-
-/** Parses an item, several items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
- *  @type {(text: string) => any} */
-function parseCounters(text) {
-  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all?.results ?? all].flat();
-  if (!/"value":-?\d{16}/.test(text)) return parsed;
-  const rounded = items(parsed);
-  items(parseExactly(text).value).forEach((item, i) => {
-    if (typeof item?.value === 'bigint' && 'revision' in item) rounded[i].value = item.value;
-  });
-  return parsed;
-}
-
 // Combines concurrent calls: reads into one batch_get, and writes into one transaction.
 
 /**
@@ -713,179 +975,6 @@ class Patience {
   }
 }
 
-// Checks of arguments, before anything is sent.
-
-/** The valid field names of objects in which the nodes would not notice an unknown field. */
-const OPTIONS = {
-  client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
-  put: ['ttl_ms', 'keep_ttl', 'if_revision'],
-  add: ['min', 'max', 'ttl_ms'],
-  wait: ['wait_ms', 'signal'],
-  item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
-  point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
-  search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit', 'include_vector', 'language', 'in', 'prefix', 'match', 'syntax', 'text_weight'],
-  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
-  /** The fields that an operation of a transaction may have, in addition to the fields in `item` and `point`. */
-  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
-    'big_integers'],
-  /** @type {Record<string, string[]>} The complete field lists of operations that the lists above do not cover. */
-  operations: {
-    'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
-    'vector.upsert_batch': ['op', 'collection', 'items'],
-    'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
-    'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
-    'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
-    'doc.update': ['op', 'collection', 'filter', 'sort', 'limit', 'set', 'unset', 'add', 'upsert', 'expect_documents'],
-  },
-  statement: ['sql', 'params', 'expect_rows'],
-};
-
-/** Validates `options` and returns it. It throws for an option that is not in `names`, or that `checkValues` rejects.
- *  @type {<T>(options: T, names?: string[]) => T} */
-function checkOptions(options, names = []) {
-  if (names.length && options && typeof options !== 'object') {
-    throw invalid(`options must be an object, not a ${typeof options}; known are ${names.join(', ')}`);
-  }
-  for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
-    if (value === undefined || names.includes(name)) continue;
-    throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
-  }
-  return checkValues(options);
-}
-
-/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter or a
- *  condition.
- *  @type {<T>(members: T) => T} */
-function checkValues(members) {
-  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
-    'set', 'add', 'by', 'min', 'max', 'expect_documents', 'text_weight']) {
-    const value = /** @type {any} */ (members)?.[name];
-    if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
-  }
-  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
-  for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
-    if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
-    throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
-  }
-  // A search may have nested options.
-  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
-  return members;
-}
-
-/** Throws unless `ms` is a whole number of at least `least`.
- *  @type {(name: string, ms: number, least: number) => void} */
-function checkDuration(name, ms, least) {
-  if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
-}
-
-/**
- * A replacer for JSON.stringify that throws for a value that JSON would drop or alter.
- * @this {any}
- * @param {string} name
- * @param {any} value
- */
-function lossless(name, value) {
-  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
-  if (type === 'BigInt' || own instanceof Literal) return null;
-  if (type === 'Object') {
-    const hidden = !Object.keys(value).length
-      && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
-    if (hidden) refuse('an object without properties of its own');
-    if (Object.getOwnPropertySymbols({ ...value }).length) refuse('an object with a symbol as a key');
-  } else if (type === 'Undefined' || type === 'Number' ? !Number.isFinite(Number(value))
-    : own !== null && value === null) {
-    refuse(String(own));
-  } else if (!['Null', 'Boolean', 'Number', 'String', 'Array'].includes(type) && !ArrayBuffer.isView(value)) {
-    refuse(`of type ${type}`);
-  }
-  return value;
-}
-
-/** Wraps the methods of a class so that they fail if an extra argument holds options. JavaScript would ignore the
- *  argument, so `drop(filter)` would delete everything. `parameters` maps each method name to its arity.
- *  @type {(type: Function, parameters: Record<string, number>) => void} */
-function refuseOptions({ prototype }, parameters) {
-  for (const [name, count] of Object.entries(parameters)) {
-    const method = prototype[name];
-    prototype[name] = function (/** @type {any[]} */ ...args) {
-      try {
-        checkOptions(args[count]);
-      } catch (error) {
-        if (name === 'list' || name === 'rows') throw error; // These methods do not return a promise.
-        return Promise.reject(error);
-      }
-      return method.apply(this, args);
-    };
-  }
-}
-
-// Deadlines and abort signals.
-
-/** The longest delay that `setTimeout` accepts. */
-const MAX_TIMER = 2 ** 31 - 1;
-
-/**
- * @typedef {object} Wait
- * @property {number} [wait_ms] how long to wait; unlimited by default
- * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
- */
-
-/** Returns the abort signal and the deadline for a call that waits. The deadline is a `performance.now` time.
- *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
-function waitOptions(options, client) {
-  if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
-  const { wait_ms = Infinity, signal = client.signal } = checkOptions(options, OPTIONS.wait);
-  if (typeof wait_ms !== 'number' || !(wait_ms >= 0)) throw invalid('wait_ms must be a number that is not negative');
-  return { signal, deadline: performance.now() + wait_ms };
-}
-
-/** Returns a controller that aborts when one of `signals` does, or at `deadline`, a `performance.now` time. It holds a
- *  timer until it is aborted.
- *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
-function until(deadline, ...signals) {
-  const controller = new AbortController();
-  /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
-  const check = () => {
-    const left = deadline - performance.now(), cause = signals.find(signal => signal?.aborted);
-    if (cause || !(left > 0)) controller.abort(cause?.reason);
-    else timer = setTimeout(check, Math.min(Math.ceil(left), MAX_TIMER));
-  };
-  signals.forEach(signal => signal?.addEventListener('abort', check));
-  controller.signal.addEventListener('abort', () => {
-    clearTimeout(timer);
-    signals.forEach(signal => signal?.removeEventListener('abort', check));
-  });
-  check();
-  return controller;
-}
-
-/** Resolves when a signal has aborted.
- *  @type {(signal: AbortSignal) => Promise<unknown>} */
-const aborted = async signal => signal.aborted
-  || new Promise(resolve => signal.addEventListener('abort', resolve));
-
-/** Waits for ms, or rejects when the signal aborts.
- *  @type {(ms: number, signal?: AbortSignal) => Promise<void>} */
-async function sleep(ms, signal) {
-  await aborted(until(performance.now() + ms, signal).signal);
-  signal?.throwIfAborted();
-}
-
-/** Returns the result of `work`. If `signal` aborts first, it rejects at once, lets `work` finish in the background,
- *  and passes the result to `undo`.
- *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
-async function shielded(work, undo, signal) {
-  signal?.throwIfAborted();
-  const result = work(), wait = until(Infinity, signal);
-  await Promise.race([result, aborted(wait.signal)]).finally(() => wait.abort());
-  if (signal?.aborted) result.then(undo).catch(() => {});
-  signal?.throwIfAborted();
-  return result;
-}
-
 // The choice of a node for each attempt of a call, and the watch over that attempt.
 
 /** The lowest bound on staleness that the nodes apply, in ms. Every stale node exceeds it. */
@@ -922,6 +1011,8 @@ class Route {
   #failed = [];
   /** The number of attempts that have ended with STALE. */
   detours = 0;
+  /** @type {Node[]} The nodes that have had too much work for this call. */
+  #overloaded = [];
 
   /**
    * @param {Caller} caller
@@ -959,7 +1050,7 @@ class Route {
   /** @param {number} failures */
   #choose(failures) {
     const { nodes } = this.#caller;
-    if (this.#purpose === 'read') return nodes.forRead(failures);
+    if (this.#purpose === 'read') return nodes.forRead(failures, this.#overloaded);
     return this.#purpose === 'status' && failures === 0 ? nodes.forStatus() : nodes.current;
   }
 
@@ -998,6 +1089,10 @@ class Route {
     this.#failed = [];
     this.detours = 0;
   }
+
+  /** Records that a node has had too much work for the call.
+   *  @param {Node} node */
+  noteOverload(node) { if (!this.#overloaded.includes(node)) this.#overloaded.push(node); }
 
   /** Avoids a node that could not serve the call, and returns whether another one is healthy.
    *  @param {Node} node */
@@ -1285,7 +1380,9 @@ class Caller {
   async send(method, path, call, fetcher, read, purpose = purposeOf(method, path, call)) {
     const reads = purpose !== 'write', { idempotency_key, retry_ms = 0 } = this.options;
     const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose);
-    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(route, !reads, patience, call);
+    const patience = new Patience(retry_ms, timeout);
+    const allowance = new Allowance(this.nodes.budget, holdsLock(path, call));
+    const retry = this.retryPolicy(route, !reads, patience, call, allowance);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
@@ -1305,11 +1402,14 @@ class Caller {
       const connection = route.connect(CHECK_INTERVAL, patience.deadline, failures);
       boundStaleness(connection, headers);
       try {
-        return await read(await this.attempt(connection, request, fetcher, call.step));
+        const result = await read(await this.attempt(connection, request, fetcher, call.step));
+        allowance.note();
+        return result;
       } catch (error) {
+        connection.close(); // The node needs no probes while the call waits for its next attempt.
+        allowance.note(error);
         const code = error instanceof KissVDBError ? error.code : undefined;
         if (error === STALE) {
-          connection.close();
           await route.detour(connection.node);
         } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
@@ -1389,8 +1489,9 @@ class Caller {
       throw STALE;
     }
     if (response.ok) return response;
-    const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
-    const error = new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
+    const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
+    const delayed = status === 429 || (status === 503 && isOverload(error));
+    if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
     throw stale && repeats && error.code === 'stale_read' ? STALE : error;
   }
 
@@ -1424,8 +1525,9 @@ class Caller {
    * @param {boolean} [writes]
    * @param {Patience} [patience]
    * @param {Call} [call]
+   * @param {Allowance} [allowance] the call's use of the retry budget; streams do not use the budget
    */
-  retryPolicy(route, writes = false, patience = new Patience(), call = {}) {
+  retryPolicy(route, writes = false, patience = new Patience(), call = {}, allowance = undefined) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -1444,16 +1546,16 @@ class Caller {
       if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await route.failOver(node);
-      const usual = failedOver && attempts === 1 ? 0
-        : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
-      const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
+      if (isOverload(error)) route.noteOverload(node);
+      const backoff = failedOver && attempts === 1 ? 0 : backoffAfter(error, attempts, patience.deadline);
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < patience.deadline) {
-        await sleep(backoff, signal);
-        return unknown;
+        const waiting = (!unknown && call.step?.caller) || signal;
+        await sleep(backoff, waiting);
+        if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
       }
       if (unknown && (error.retryable || fromProxy || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
@@ -1476,6 +1578,24 @@ function path(parts, ...names) {
     }
     return encodeURIComponent(name);
   }));
+}
+
+/** Returns the pause after a number of failed attempts. After `overloaded`, the pause that the node asks for does not
+ *  apply to the first retry, which may go to another node, and does not end a call before its deadline.
+ *  @type {(error: KissVDBError, attempts: number, deadline: number) => number} */
+function backoffAfter({ code, retry_after_ms }, attempts, deadline) {
+  const usual = Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
+  if (!retry_after_ms) return usual;
+  const asked = retry_after_ms * (1 + Math.random() / 4);
+  return code === 'overloaded' && (attempts === 1 || Date.now() + asked >= deadline) ? usual : asked;
+}
+
+/** Returns whether a delay of a call could block other clients or lose a lock: the call belongs to an open SQL
+ *  transaction, or renews an expiry.
+ *  @type {(path: string, call: Call) => boolean} */
+function holdsLock(path, { step, body }) {
+  if (!path.startsWith('/v1/sql/')) return path.endsWith('/touch');
+  return path !== '/v1/sql/begin' && Boolean(step ?? body?.transaction);
 }
 
 /** @type {(method: string, path: string, call: Call) => Purpose} */
@@ -2090,6 +2210,8 @@ async function bury(apply) {
 /**
  * @typedef {object} Step the state that a request in an SQL transaction keeps across its attempts
  * @property {boolean} [announcesDrafts] makes a begin request tell the node that the client supports drafts
+ * @property {AbortSignal} [caller] the signal of the caller of a begin request, which does not abort that request; once
+ *   it aborts, the request is retried only if an attempt may have taken the write lock
  * @property {string} [after] the position of the transaction's previous statement
  * @property {boolean} [mayDraft] allows the first attempt to be answered before it is replicated
  * @property {() => Promise<void>} [redo] sends the drafts again, after `drafts_missing`
@@ -2650,6 +2772,8 @@ const PROBE_TIMEOUT = 1_000;
  * peers.
  */
 const DISTANT_TIMEOUT = 3_000;
+/** How long a successful probe is reused. */
+const PROBE_TTL = 250;
 /**
  * The delay before a discovered node is first pinged, so that a ping in flight does not hold up a short program's exit.
  */
@@ -2666,6 +2790,7 @@ const DISCOVERY_RETRY = 5_000;
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
  * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {number} [readyAt] when a readiness probe has last succeeded
  * @property {Promise<boolean>} [pinged] the shared ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
@@ -2702,6 +2827,7 @@ class Nodes {
   skew = 0;
   /** Whether any endpoint has ever responded. */
   reached = false;
+  budget = new RetryBudget();
 
   /** @param {string[]} endpoints */
   constructor(endpoints) {
@@ -2716,13 +2842,17 @@ class Nodes {
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
 
-  /** Returns the node for the next attempt of a read, given its number of failures so far. */
-  forRead(failures = 0) {
+  /** Returns the node for the next attempt of a read, given its number of failures so far. If there is a choice, it
+   *  passes over the nodes that were overloaded for this read.
+   *  @type {(failures: number, overloaded: Node[]) => Node} */
+  forRead(failures, overloaded) {
     const anywhere = failures >= NEAR_ATTEMPTS;
     // A web page keeps using its own origin, because any other origin costs a CORS preflight for each URL.
     const stays = this.current === this.#home || this.current.url === globalThis.location?.origin;
-    if (stays && !anywhere) return this.current;
-    const choice = anywhere ? this.#all.filter(isUsable) : this.#near;
+    if (stays && !anywhere && !overloaded.includes(this.current)) return this.current;
+    const usable = anywhere ? this.#all.filter(isUsable) : this.#near;
+    const untried = overloaded.length ? usable.filter(node => !overloaded.includes(node)) : usable;
+    const choice = untried.length ? untried : usable;
     return choice.length ? choice[this.#turn++ % choice.length] : this.current;
   }
 
@@ -2855,13 +2985,15 @@ class Nodes {
     return node.pinged;
   }
 
-  /** Returns whether a node is ready. Concurrent callers share one probe.
+  /** Returns whether a node is ready. Concurrent callers share one probe, and a recent success is reused.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   ready(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
+    if (node.up && start - (node.readyAt ?? -Infinity) < PROBE_TTL) return Promise.resolve(true);
     node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
       else this.#near = this.#near.filter(other => other !== node);
+      node.readyAt = ready ? performance.now() : undefined;
       node.asked = undefined;
       node.up = ready;
       return ready;
@@ -3973,7 +4105,7 @@ export class KissVDB {
     const body = checkOptions(options, ['mode', 'timeout_ms']);
     // The signal must not abort the request, because releasing the write lock requires the transaction id from the
     // response.
-    const step = { announcesDrafts: this.#options.drafts !== false };
+    const step = { announcesDrafts: this.#options.drafts !== false, caller: this.#options.signal };
     const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
       ({ transaction }) => new Transaction(this, transaction, step),
       // Beginning a transaction writes no data, so report the cause instead of an unknown outcome.

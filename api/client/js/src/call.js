@@ -1,5 +1,6 @@
 // Requests and their retries.
 
+import { Allowance, isOverload } from './budget.js';
 import { KissVDBError, ProxyError, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
 import { sameBearer } from './credential.js';
@@ -165,7 +166,9 @@ export class Caller {
   async send(method, path, call, fetcher, read, purpose = purposeOf(method, path, call)) {
     const reads = purpose !== 'write', { idempotency_key, retry_ms = 0 } = this.options;
     const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose);
-    const patience = new Patience(retry_ms, timeout), retry = this.retryPolicy(route, !reads, patience, call);
+    const patience = new Patience(retry_ms, timeout);
+    const allowance = new Allowance(this.nodes.budget, holdsLock(path, call));
+    const retry = this.retryPolicy(route, !reads, patience, call, allowance);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
@@ -185,11 +188,14 @@ export class Caller {
       const connection = route.connect(CHECK_INTERVAL, patience.deadline, failures);
       boundStaleness(connection, headers);
       try {
-        return await read(await this.attempt(connection, request, fetcher, call.step));
+        const result = await read(await this.attempt(connection, request, fetcher, call.step));
+        allowance.note();
+        return result;
       } catch (error) {
+        connection.close(); // The node needs no probes while the call waits for its next attempt.
+        allowance.note(error);
         const code = error instanceof KissVDBError ? error.code : undefined;
         if (error === STALE) {
-          connection.close();
           await route.detour(connection.node);
         } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
@@ -269,8 +275,9 @@ export class Caller {
       throw STALE;
     }
     if (response.ok) return response;
-    const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
-    const error = new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
+    const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
+    const delayed = status === 429 || (status === 503 && isOverload(error));
+    if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
     throw stale && repeats && error.code === 'stale_read' ? STALE : error;
   }
 
@@ -304,8 +311,9 @@ export class Caller {
    * @param {boolean} [writes]
    * @param {Patience} [patience]
    * @param {Call} [call]
+   * @param {Allowance} [allowance] the call's use of the retry budget; streams do not use the budget
    */
-  retryPolicy(route, writes = false, patience = new Patience(), call = {}) {
+  retryPolicy(route, writes = false, patience = new Patience(), call = {}, allowance = undefined) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -324,16 +332,16 @@ export class Caller {
       if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await route.failOver(node);
-      const usual = failedOver && attempts === 1 ? 0
-        : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
-      const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
+      if (isOverload(error)) route.noteOverload(node);
+      const backoff = failedOver && attempts === 1 ? 0 : backoffAfter(error, attempts, patience.deadline);
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < patience.deadline) {
-        await sleep(backoff, signal);
-        return unknown;
+        const waiting = (!unknown && call.step?.caller) || signal;
+        await sleep(backoff, waiting);
+        if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
       }
       if (unknown && (error.retryable || fromProxy || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
@@ -356,6 +364,24 @@ export function path(parts, ...names) {
     }
     return encodeURIComponent(name);
   }));
+}
+
+/** Returns the pause after a number of failed attempts. After `overloaded`, the pause that the node asks for does not
+ *  apply to the first retry, which may go to another node, and does not end a call before its deadline.
+ *  @type {(error: KissVDBError, attempts: number, deadline: number) => number} */
+function backoffAfter({ code, retry_after_ms }, attempts, deadline) {
+  const usual = Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
+  if (!retry_after_ms) return usual;
+  const asked = retry_after_ms * (1 + Math.random() / 4);
+  return code === 'overloaded' && (attempts === 1 || Date.now() + asked >= deadline) ? usual : asked;
+}
+
+/** Returns whether a delay of a call could block other clients or lose a lock: the call belongs to an open SQL
+ *  transaction, or renews an expiry.
+ *  @type {(path: string, call: Call) => boolean} */
+function holdsLock(path, { step, body }) {
+  if (!path.startsWith('/v1/sql/')) return path.endsWith('/touch');
+  return path !== '/v1/sql/begin' && Boolean(step ?? body?.transaction);
 }
 
 /** @type {(method: string, path: string, call: Call) => Purpose} */

@@ -245,7 +245,7 @@ export class KissVDB {
     const body = checkOptions(options, ['mode', 'timeout_ms']);
     // The signal must not abort the request, because releasing the write lock requires the transaction id from the
     // response.
-    const step = { announcesDrafts: this.#options.drafts !== false };
+    const step = { announcesDrafts: this.#options.drafts !== false, caller: this.#options.signal };
     const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
       ({ transaction }) => new Transaction(this, transaction, step),
       // Beginning a transaction writes no data, so report the cause instead of an unknown outcome.

@@ -35,7 +35,7 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     this.date = details.date;
     this.retryable = retryable;
-    /** How long to wait before the next request, if the code is `rate_limited`. */
+    /** How long to wait before the next request, if the code is `rate_limited` or `overloaded`. */
     this.retry_after_ms = details.retry_after_ms;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;

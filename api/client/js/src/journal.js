@@ -7,6 +7,8 @@ import { KissVDBError } from './error.js';
 /**
  * @typedef {object} Step the state that a request in an SQL transaction keeps across its attempts
  * @property {boolean} [announcesDrafts] makes a begin request tell the node that the client supports drafts
+ * @property {AbortSignal} [caller] the signal of the caller of a begin request, which does not abort that request; once
+ *   it aborts, the request is retried only if an attempt may have taken the write lock
  * @property {string} [after] the position of the transaction's previous statement
  * @property {boolean} [mayDraft] allows the first attempt to be answered before it is replicated
  * @property {() => Promise<void>} [redo] sends the drafts again, after `drafts_missing`

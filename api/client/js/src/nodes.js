@@ -1,5 +1,6 @@
 // Discovery, health checks and failover.
 
+import { RetryBudget } from './budget.js';
 import { fetchWhole } from './http.js';
 import { Distance, PINGS_PER_ROUND, nearest } from './latency.js';
 import { Standing } from './standing.js';
@@ -14,6 +15,8 @@ const PROBE_TIMEOUT = 1_000;
  * peers.
  */
 const DISTANT_TIMEOUT = 3_000;
+/** How long a successful probe is reused. */
+const PROBE_TTL = 250;
 /**
  * The delay before a discovered node is first pinged, so that a ping in flight does not hold up a short program's exit.
  */
@@ -30,6 +33,7 @@ const DISCOVERY_RETRY = 5_000;
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
  * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {number} [readyAt] when a readiness probe has last succeeded
  * @property {Promise<boolean>} [pinged] the shared ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
@@ -66,6 +70,7 @@ export class Nodes {
   skew = 0;
   /** Whether any endpoint has ever responded. */
   reached = false;
+  budget = new RetryBudget();
 
   /** @param {string[]} endpoints */
   constructor(endpoints) {
@@ -80,13 +85,17 @@ export class Nodes {
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
 
-  /** Returns the node for the next attempt of a read, given its number of failures so far. */
-  forRead(failures = 0) {
+  /** Returns the node for the next attempt of a read, given its number of failures so far. If there is a choice, it
+   *  passes over the nodes that were overloaded for this read.
+   *  @type {(failures: number, overloaded: Node[]) => Node} */
+  forRead(failures, overloaded) {
     const anywhere = failures >= NEAR_ATTEMPTS;
     // A web page keeps using its own origin, because any other origin costs a CORS preflight for each URL.
     const stays = this.current === this.#home || this.current.url === globalThis.location?.origin;
-    if (stays && !anywhere) return this.current;
-    const choice = anywhere ? this.#all.filter(isUsable) : this.#near;
+    if (stays && !anywhere && !overloaded.includes(this.current)) return this.current;
+    const usable = anywhere ? this.#all.filter(isUsable) : this.#near;
+    const untried = overloaded.length ? usable.filter(node => !overloaded.includes(node)) : usable;
+    const choice = untried.length ? untried : usable;
     return choice.length ? choice[this.#turn++ % choice.length] : this.current;
   }
 
@@ -219,13 +228,15 @@ export class Nodes {
     return node.pinged;
   }
 
-  /** Returns whether a node is ready. Concurrent callers share one probe.
+  /** Returns whether a node is ready. Concurrent callers share one probe, and a recent success is reused.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   ready(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
+    if (node.up && start - (node.readyAt ?? -Infinity) < PROBE_TTL) return Promise.resolve(true);
     node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
       else this.#near = this.#near.filter(other => other !== node);
+      node.readyAt = ready ? performance.now() : undefined;
       node.asked = undefined;
       node.up = ready;
       return ready;

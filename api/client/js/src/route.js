@@ -39,6 +39,8 @@ export class Route {
   #failed = [];
   /** The number of attempts that have ended with STALE. */
   detours = 0;
+  /** @type {Node[]} The nodes that have had too much work for this call. */
+  #overloaded = [];
 
   /**
    * @param {Caller} caller
@@ -76,7 +78,7 @@ export class Route {
   /** @param {number} failures */
   #choose(failures) {
     const { nodes } = this.#caller;
-    if (this.#purpose === 'read') return nodes.forRead(failures);
+    if (this.#purpose === 'read') return nodes.forRead(failures, this.#overloaded);
     return this.#purpose === 'status' && failures === 0 ? nodes.forStatus() : nodes.current;
   }
 
@@ -115,6 +117,10 @@ export class Route {
     this.#failed = [];
     this.detours = 0;
   }
+
+  /** Records that a node has had too much work for the call.
+   *  @param {Node} node */
+  noteOverload(node) { if (!this.#overloaded.includes(node)) this.#overloaded.push(node); }
 
   /** Avoids a node that could not serve the call, and returns whether another one is healthy.
    *  @param {Node} node */

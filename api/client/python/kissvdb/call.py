@@ -17,6 +17,7 @@ from typing import (
     Dict,
     List,
     Mapping,
+    NoReturn,
     Optional,
     Tuple,
     TypeVar,
@@ -24,6 +25,7 @@ from typing import (
 )
 from uuid import UUID
 
+from .budget import Allowance
 from .combiner import MAX_READS, MAX_WRITES, Combiner
 from .core import (
     CHECK_INTERVAL,
@@ -173,6 +175,8 @@ class Call:
         self.insistence = Insistence(core, request, pinned=options.only is not None)
         #: Whether a node answers the call from its own data, however old that data is.
         self.local = request.kind is Kind.READ and options.consistency != "linearizable"
+        self._allowance = Allowance(core.budget, exempt=_holds_lock(options, request))
+        self._pausing = False  # whether the call is between two attempts
         self._statement_timeout = request.statement_timeout(options.statement_timeout)
         # `deadline` limits only the retries. An attempt in flight may run until `_last_deadline`.
         self._last_deadline = self.deadline + TIMEOUTS_PER_CALL * self._statement_timeout
@@ -205,6 +209,10 @@ class Call:
         finally:
             self.core.release(response.connection)
 
+    def may_take_effect(self) -> bool:
+        """Report whether an interrupted write may have taken effect, or may still do so."""
+        return self._unknown or not self._pausing
+
     def repetition(self, timeout: float) -> Call:
         """Return a call with the same idempotency key and credential, which any thread may run."""
         options = replace(self.options, timeout=timeout, key=self._key, api_key=self._credential)
@@ -215,15 +223,26 @@ class Call:
             e, healthy = self.pick(self._destination())
             sent = time.monotonic()
             try:
-                return await attempt(e)
+                result = await attempt(e)
+                self._allowance.note(e)
+                return result
             except StaleNode:
                 await self.insistence.avoid(e, self.options.api_key, self.deadline)
                 continue
             except (Error, OSError) as error:
+                self._allowance.note(e, error)
                 self._renew_deadline(sent, error)
                 failure = await self._repair(error)
-                delay = self.retry_delay(e, healthy, failure) if failure else 0
-            await self.core.net.sleep(delay)
+            if failure:
+                await self._await_retry(e, healthy, failure)
+
+    async def _await_retry(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> None:
+        """Wait for the next attempt, or raise the final error."""
+        self._pausing = True
+        await self.core.net.sleep(self.retry_delay(e, healthy, error))
+        if not await self._allowance.wait(self.core.net, error, self.deadline):
+            self._give_up(e, error)
+        self._pausing = False
 
     def _renew_deadline(self, sent: float, error: Union[Error, OSError]) -> None:
         """Restart the retry period if an attempt may have waited for a long statement.
@@ -351,7 +370,10 @@ class Call:
         return Destination.NEAR
 
     def pick(self, to: Destination) -> Tuple[Endpoint, bool]:
-        """Return the endpoint for the next attempt, and whether it is healthy."""
+        """Return the endpoint for the next attempt, and whether it is healthy.
+
+        If the destination leaves a choice, the endpoints that were overloaded are passed over.
+        """
         self.attempts += 1
         if self.options.only:
             return self.options.only, False
@@ -361,7 +383,13 @@ class Call:
         self.core.discover(self.options.api_key)
         self.core.measure()
         untried = self._untried()
-        return (untried[0], False) if untried else self.core.nodes.pick(to, self.attempts - 1)
+        if untried:
+            return untried[0], False
+        e, healthy = self.core.nodes.pick(to, self.attempts - 1)
+        for _ in self._allowance.overloaded:
+            if e in self._allowance.overloaded:
+                e, healthy = self.core.nodes.pick(to, self.attempts - 1)
+        return e, healthy
 
     def retry_delay(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> float:
         """Return the delay before the next attempt, or raise the final error."""
@@ -373,6 +401,10 @@ class Call:
             delay = self._backoff(healthy)
             if time.monotonic() + delay < self.deadline:
                 return delay
+        self._give_up(e, error)
+
+    def _give_up(self, e: Endpoint, error: Union[Error, OSError]) -> NoReturn:
+        """Raise the error of a call whose last attempt has failed with `error`."""
         if self._unknown and _inconclusive(error):
             message = f"the write may have taken effect: {error}"
             raise UnknownOutcome("unknown_outcome", message) from error
@@ -484,6 +516,12 @@ def doubling(first: float, limit: float, n: int) -> float:
 def deadline_after(timeout: Optional[TTL]) -> float:
     """Return the monotonic time at which `timeout` ends, or FOREVER if it is None."""
     return FOREVER if timeout is None else time.monotonic() + seconds(timeout)
+
+
+def _holds_lock(options: Options, request: Request) -> bool:
+    """Report whether a delay of a call could block other clients or lose a lock."""
+    in_transaction = options.in_transaction and request.path != "/v1/sql/begin"
+    return in_transaction or request.path.endswith("/touch")
 
 
 def _inconclusive(error: Exception) -> bool:

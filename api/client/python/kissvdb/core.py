@@ -12,6 +12,7 @@ from typing import Dict, List, Mapping, Optional, Set, Tuple
 from urllib.parse import urlencode
 from weakref import WeakSet
 
+from .budget import RetryBudget
 from .credential import APIKey, try_current
 from .http import Address, Connection, Response, UnexpectedEOF
 from .latency import PINGS_PER_ROUND, UNANSWERED
@@ -36,6 +37,7 @@ DISCOVERY_TIMEOUT = 5.0  # This allows for the node querying its peers before it
 DISCOVERY_LEASE = 25.0
 PROBE_TIMEOUT = 3.0  # This allows for connecting to a distant node, which consults its peers.
 PROBE_TTL = 0.25  # how long a successful probe is reused
+PROBE_PAUSE = 0.02  # how often a call looks for the result of a shared probe
 
 # These headers make a request the last one on its connection. A proxy that balances connections
 # rather than requests can then choose another node.
@@ -107,6 +109,7 @@ class Core(ForkSafe):
         self.net = net
         self.nodes = Nodes(urls)
         self.strays = Strays(net)
+        self.budget = RetryBudget()
         self.skew = 0.0  #: how far the nodes' clock is ahead of the local one
         self.closed = False
         #: Whether to keep retrying when all endpoints fail. The first response also sets it.
@@ -287,9 +290,30 @@ class Core(ForkSafe):
     async def should_fail_over(self, e: Endpoint, watchdog: Watchdog) -> bool:
         """Report whether a node fails a probe, or is slow to answer it, while another is ready."""
         patience = min(watchdog.interval + self.nodes.travel_time(e), PROBE_TIMEOUT)
-        if await self.probe(e, watchdog.capped(patience)):
+        if await self._shared_probe(e, patience, watchdog) or time.monotonic() >= watchdog.deadline:
             return False
         return await self._any_other_ready(e, watchdog)
+
+    async def _shared_probe(self, e: Endpoint, timeout: float, watchdog: Watchdog) -> bool:
+        """Like `probe`, but all calls that wait for the node share one request."""
+        start = time.monotonic()
+        if start - e.ready_at < PROBE_TTL and e.ready_at:
+            return True
+
+        async def probe() -> None:
+            await self.probe(e, timeout)
+            e.probed_until = 0.0
+
+        if start >= e.probed_until:
+            e.probed_until = start + timeout
+            try:
+                self.net.spawn(probe())  # The probe must not end with the call that has started it.
+            except CannotStart:
+                await probe()
+        until = e.probed_until
+        while e.probed_until == until and time.monotonic() < min(until, watchdog.deadline):
+            await self.net.sleep(watchdog.capped(PROBE_PAUSE))
+        return e.ready_at > max(start - PROBE_TTL, 0)
 
     async def _any_other_ready(self, e: Endpoint, watchdog: Watchdog) -> bool:
         self.measure()  # If no node is ready, the pings show which of them still respond.

@@ -59,6 +59,7 @@ class Endpoint:
         self.configured = not member
         self.down = not self.configured  #: whether it has failed or awaits its first probe
         self.ready_at = 0.0  #: the time of the last successful probe, or 0 if there was none
+        self.probed_until = 0.0  #: when the probe that pending calls share times out, or 0
         #: Whether the user gave the URL, or the expected member has responded there.
         self.verified = self.configured
         self.stale = False  #: whether the latest response came from a stale node

@@ -168,7 +168,8 @@ async def _begin(call: Call) -> str:
     except (Error, GeneratorExit):  # Nothing has begun, or the event loop is gone.
         raise
     except BaseException:
-        _abandon(call)
+        if call.may_take_effect():
+            _abandon(call)
         raise
 
 
