@@ -156,25 +156,34 @@ func (c *loadedCluster) small(ctx context.Context, r request, start, end time.Ti
 	return small
 }
 
+// saturate lets n callers send one request after another for the time d. It returns their calls, and their
+// rate until the last response. Responses come in batches, so a rate within a fixed interval would vary more.
+func (c *loadedCluster) saturate(ctx context.Context, title string, n int, d time.Duration) (calls, float64) {
+	start := time.Now()
+	load := newCallers(c.targets, c.requests, longPatience)
+	load.loop(ctx, n, start.Add(d))
+	all := load.wait()
+	rate := all.rate(start, time.Now())
+	all.printSeconds(c.title+": "+title, start)
+	return all, rate
+}
+
 // measureCapacity sets c.capacity. The small requests run as they do during the overload.
 func (c *loadedCluster) measureCapacity(ctx context.Context) (string, error) {
+	c.saturate(ctx, "warm-up", capacityCallers, warmUp)
 	ticksBefore, err := c.ticks()
 	if err != nil {
 		return "", err
 	}
-	begin := time.Now()
-	start := begin.Add(2 * warmUp)
-	end := start.Add(*duration)
-	defer c.small(ctx, c.get, begin, end).wait()
-	defer c.small(ctx, c.put, begin, end).wait()
-	load := newCallers(c.targets, c.requests, longPatience)
-	load.loop(ctx, capacityCallers, end)
-	all := load.wait()
-	all.printSeconds(c.title+": capacity", begin)
-	if c.capacity = all.rate(start, end); c.capacity == 0 {
-		cause := cmp.Or(all.firstError(failed), all.firstError(refused), os.ErrDeadlineExceeded)
-		return "", fmt.Errorf("no request succeeded in time: %w", cause)
+	start := time.Now()
+	defer c.small(ctx, c.get, start, start.Add(*duration)).wait()
+	defer c.small(ctx, c.put, start, start.Add(*duration)).wait()
+	all, rate := c.saturate(ctx, "capacity", capacityCallers, *duration)
+	if rate == 0 {
+		cause := cmp.Or(all.firstError(failed), all.firstError(refused), all.firstError(abandoned), ctx.Err())
+		return "", fmt.Errorf("no request has succeeded: %w", cause)
 	}
+	c.capacity = rate
 	ticksAfter, err := c.ticks()
 	cost := float64((ticksAfter-ticksBefore)*tickMilliseconds) / float64(all.count(succeeded))
 	return fmt.Sprintf("%.1f capacity/s %.1f cpu-ms/request", c.capacity, cost), err
@@ -242,16 +251,10 @@ func (c *loadedCluster) awaitNormal(ctx context.Context, end time.Time) float64 
 	return math.Inf(1)
 }
 
-// measurePatient lets many callers wait for their responses. The rate covers the time until the last response.
+// measurePatient lets many callers wait for their responses.
 func (c *loadedCluster) measurePatient(ctx context.Context) string {
 	peak := c.watchMemory()
-	start := time.Now()
-	end := start.Add(*patientTime)
-	load := newCallers(c.targets, c.requests, longPatience)
-	load.loop(ctx, *patients, end)
-	all := load.wait()
-	rate := all.rate(start, time.Now())
-	all.printSeconds(c.title+": patient callers", start)
+	all, rate := c.saturate(ctx, "patient callers", *patients, *patientTime)
 	return fmt.Sprintf("%.1f patient-%% %d patient-refused %d patient-failed %d patient-peak-MiB",
 		100*rate/c.capacity, all.count(refused), all.count(failed)+all.count(abandoned), peak())
 }
