@@ -87,7 +87,8 @@ var floorPlan = map[string][]string{
 	},
 	"fsm/cache": {},
 	"fsm/doc": {
-		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/state", "fsm/text", "fsm/tree", "internal/fault",
+		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/state", "fsm/text", "fsm/tree", "internal/alloc",
+		"internal/fault",
 	},
 	"fsm/event":       {"fsm/filter", "fsm/record", "internal/durable", "internal/fault"},
 	"fsm/filter":      {"fsm/cache", "fsm/record", "fsm/text", "internal/fault"},
@@ -104,12 +105,12 @@ var floorPlan = map[string][]string{
 	"fsm/sqlite/sqlmath": {},
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
 	"fsm/sqltx":          {"fsm/record", "fsm/sqlite", "internal/fault"},
-	"fsm/state":          {"fsm/cache", "fsm/filter", "fsm/record", "fsm/spill", "fsm/tree", "internal/fault"},
+	"fsm/state":          {"fsm/cache", "fsm/filter", "fsm/record", "fsm/spill", "fsm/tree", "internal/alloc", "internal/fault"},
 	"fsm/text":           {"fsm/cache"},
 	"fsm/tree":           {},
 	"fsm/vector": {
 		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/tree", "fsm/vector/hnsw", "fsm/vector/kernel",
-		"fsm/vector/memory", "fsm/vector/sq8", "internal/durable", "internal/fault",
+		"fsm/vector/memory", "fsm/vector/sq8", "internal/alloc", "internal/durable", "internal/fault",
 	},
 	"fsm/vector/hnsw":       {"fsm/vector/kernel", "fsm/vector/memory", "fsm/vector/sq8"},
 	"fsm/vector/kernel":     {},
@@ -118,6 +119,7 @@ var floorPlan = map[string][]string{
 	"fsm/vector/sq8":        {"fsm/vector/kernel"},
 
 	"internal/admission": {"internal/fault"},
+	"internal/alloc":     {},
 	"internal/durable":   {},
 	"internal/fault":     {},
 	"internal/ports":     {},
@@ -231,6 +233,7 @@ var testImports = map[string][]string{
 	"node":         {"internal/ports", "node/nodetest"},
 	"node/backup":  {"fsm/event", "fsm/plan", "node", "node/nodetest", "node/offline"},
 	"node/offline": {"node", "node/nodetest"},
+	"node/reserve": {"fsm/doc", "fsm/event", "fsm/filter", "fsm/search"},
 	"replication":  {"e2e/simnet", "internal/ports", "replication/replay"},
 }
 

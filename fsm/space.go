@@ -37,3 +37,17 @@ func (f *FSM) ConvertSQL(ctx context.Context) error {
 	}
 	return err
 }
+
+// FreeReplacedDocuments frees the old versions of documents that the index of documents keeps alive. It blocks
+// readers and the writer only for moments.
+func (f *FSM) FreeReplacedDocuments() {
+	compact := func(from string) (next string) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return f.view.Docs.Compact(from)
+	}
+	const maxSteps = 256 // Writes may replace documents as fast as they are freed.
+	for next, steps := compact(""), 1; next != "" && steps < maxSteps; steps++ {
+		next = compact(next)
+	}
+}

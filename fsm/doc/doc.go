@@ -20,6 +20,7 @@
 //	find.go     finds, which read an ordered index or sort the matching rows
 //	page.go     the first documents of an order, and the position at which a page begins
 //	search.go   a ranked search; package search has the ranking
+//	memory.go   the size of the rows, and freeing replaced documents
 //	keys.go     the read-only docidx: keys, for compatibility with RustKissVDB
 package doc
 

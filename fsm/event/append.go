@@ -138,11 +138,10 @@ func (l *Log) Publish() {
 	for _, e := range l.pending {
 		l.ring.add(e)
 	}
-	if l.cfg.Dir != "" {
-		l.ringSize.Store(l.ring.bytes)
-	} else {
+	if l.cfg.Dir == "" {
 		l.trimBuffer()
 	}
+	l.ringSize.Store(l.ring.bytes)
 	clear(l.pending)
 	l.pending = l.pending[:0]
 	if l.cfg.Dir != "" && l.ring.low > l.active.written().last+1 {

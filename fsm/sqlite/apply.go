@@ -183,6 +183,7 @@ func (s *Store) Next() error {
 		if err := s.w.next(); err != nil {
 			return s.fatal(err)
 		}
+		s.countMemory()
 	}
 	if err := s.RunChore(); err != nil {
 		return err

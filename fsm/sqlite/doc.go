@@ -33,7 +33,7 @@
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go               queries, concurrent with writes
-//	readercache.go                               the memory of read connections
+//	readercache.go, memory.go                    the memory of read connections, and of the writer
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL

@@ -67,6 +67,8 @@ type Store struct {
 	lastOutdated uint64
 	corrupted    atomic.Bool  // if true, Close quarantines the file
 	uncopied     atomic.Int64 // number of chunks written since the last snapshot
+	writerBytes  atomic.Int64 // see Memory
+	heapBytes    atomic.Int64 // see Memory
 
 	at          position // the latest applied entry with SQL
 	replayUntil uint64
@@ -145,6 +147,7 @@ func (s *Store) open() error {
 	}
 	s.w, s.replayUntil = w, newest.entry
 	s.replaying.Store(newest.entry != 0)
+	s.countMemory()
 	return nil
 }
 

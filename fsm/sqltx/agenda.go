@@ -13,6 +13,7 @@ type Stats struct {
 	Open    int  // the number of open client transactions
 	Waiting int  // the number of requests that wait for the write lock
 	Bytes   int  // the size of the waiting requests and of the lock holder's statements
+	Held    int  // the part of Bytes that is the lock holder's statements
 	Drafts  int  // the number of the lock holder's steps that are not in the log yet
 	Locked  bool // true if a transaction or a slow request holds the write lock
 	Busy    bool // true if statements are running or waiting to run in the background
@@ -27,7 +28,8 @@ func (tb *Table) Stats() Stats {
 	if t := tb.holder; t != nil {
 		p := t.lane.Progress()
 		stats.Busy, stats.NoRoom = p.Busy, p.Excess.LacksRoom()
-		stats.Bytes += t.tip().bytes
+		stats.Held = t.tip().bytes
+		stats.Bytes += stats.Held
 		stats.Drafts = len(t.drafts.steps)
 	}
 	return stats

@@ -199,7 +199,7 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 	s.tombstones.commit()
 	s.items = s.unstaged()
 	for _, old := range s.pruned.removed {
-		s.size.Items -= old.size()
+		s.account(old, nil)
 		if observe != nil {
 			observe(old, nil)
 		}
@@ -214,7 +214,7 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 			old, _ = s.items.Set(c.item)
 			s.size.Written += c.item.size()
 		}
-		s.size.Items += c.item.size() - old.size()
+		s.account(old, c.item)
 		if observe != nil {
 			observe(old, c.item)
 		}

@@ -209,7 +209,7 @@ func (b *Builder) add(item *Item) bool {
 		old, _ = s.items.Set(item)
 	}
 	s.expiry.replace(old, item)
-	s.size.Items += item.size() - old.size()
+	s.account(old, item)
 	return true
 }
 
@@ -235,7 +235,7 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 		if b.runs > 0 { // An incremental snapshot may have saved the item before it was deleted, so remove it.
 			old, _ := s.items.Delete(pivot(key))
 			s.expiry.replace(old, nil)
-			s.size.Items -= old.size()
+			s.account(old, nil)
 		} else if lookUp(s.items, key) != nil {
 			return corrupt("an existing key has a tombstone")
 		}

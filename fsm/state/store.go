@@ -43,8 +43,9 @@ type Store struct {
 	items itemSet
 	// copying serializes calls of items.Copy, which several readers may make concurrently.
 	copying sync.Mutex
-	// size only changes in Commit.
-	size Size
+	// size and memory only change in Commit.
+	size   Size
+	memory int64
 
 	indexes indexes
 

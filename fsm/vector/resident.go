@@ -28,8 +28,7 @@ func (s *Store) Evict() error {
 		r := c.reader(c.stats.newest, 0)
 		r.file.residentBytes.Store(0)
 		for _, chunk := range r.chunks {
-			encoded := chunk.full(r.index.covered) || chunk.codes.Load() != nil
-			if encoded && chunk.extents != nil && chunk.vectors.Load() != nil {
+			if r.evictable(chunk) {
 				if err := chunk.evict(r.file); err != nil {
 					return err
 				}
@@ -37,6 +36,12 @@ func (s *Store) Evict() error {
 		}
 	}
 	return nil
+}
+
+// evictable reports whether the vectors of a chunk are in memory, although searches do not need them there.
+func (r *Reader) evictable(c *chunk) bool {
+	encoded := c.full(r.index.covered) || c.codes.Load() != nil
+	return encoded && c.extents != nil && c.vectors.Load() != nil
 }
 
 // Resident returns the size of the vectors in memory that could be evicted.
@@ -103,6 +108,9 @@ func (k *maintainer) shareMemory(all []*collection) {
 // adjustResidency evicts or loads the float32 vectors of a chunk according to the memory budget. The
 // chunk's rows must already have been quantized.
 func (k *maintainer) adjustResidency(c *collection, d *data, r *Reader, chunk *chunk) error {
+	if r.file.residentBytes.Load() == 0 {
+		d.reloadSlab = nil // What is left of the slab would keep its evicted vectors alive.
+	}
 	inMemory := chunk.vectors.Load() != nil
 	switch {
 	case chunk.extents == nil || inMemory == r.isResident(chunk):

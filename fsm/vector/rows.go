@@ -10,6 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
+	"github.com/kissvdb/kissvdb/internal/alloc"
 )
 
 // Rows are stored in chunks that never move. Each new chunk doubles the collection's capacity, until the
@@ -99,7 +100,7 @@ func (t *table) newChunk() *chunk {
 		return c
 	}
 	vectors, size := t.recycled, int(rows)*t.stride
-	t.recycled = nil
+	t.recycled, t.slab = nil, nil // What is left of the slab would keep its evicted vectors alive.
 	if len(vectors) != size {
 		vectors = make([]float32, size)
 	}
@@ -143,6 +144,7 @@ type table struct {
 
 	rows     uint32   // number of rows
 	text     int64    // total length of all ids and metadata
+	textHeap int64    // the memory of all ids and metadata
 	deadText int64    // length of the ids and metadata in dead rows
 	chunks   []*chunk // the chunks that store the rows
 	expiring bool     // whether any row has an expiry time
@@ -178,6 +180,7 @@ func (t *table) add(p point, vector []byte, expiresAt uint64, from extent) (row 
 	}
 	c.points[at] = p
 	t.text += int64(len(p.id) + len(p.meta))
+	t.textHeap += alloc.Size(len(p.id) + len(p.meta))
 	c.died[at].Store(0)
 	t.setExpiry(c, at, expiresAt)
 	t.rows++
@@ -217,6 +220,12 @@ func (t *table) expired(row uint32, now uint64) bool {
 // slab is preallocated memory for the vectors of future chunks.
 type slab []float32
 
+// slabValues returns the number of float32 values in a slab for rows of the given stride.
+func slabValues(stride int) int {
+	size := maxChunk * stride
+	return max(1, min(slabChunks, slabBytes/4/size)) * size
+}
+
 // take returns memory for the vectors of a chunk.
 func (s *slab) take(number, stride int) []float32 {
 	_, rows := chunkRows(number)
@@ -226,7 +235,7 @@ func (s *slab) take(number, stride int) []float32 {
 		return make([]float32, size)
 	}
 	if len(*s) < size {
-		*s = memory.Make[float32](max(1, min(slabChunks, slabBytes/4/size)) * size)
+		*s = memory.Make[float32](slabValues(stride))
 	}
 	vectors := (*s)[:size:size]
 	*s = (*s)[size:]

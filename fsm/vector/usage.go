@@ -1,9 +1,18 @@
 package vector
 
-import "unsafe"
+import (
+	"unsafe"
 
-// idBytes is the approximate memory of an entry of data.ids.
-const idBytes = 40
+	"github.com/kissvdb/kissvdb/internal/alloc"
+)
+
+// These are the approximate sizes, in bytes, of what cannot be measured directly.
+const (
+	idBytes         = 40   // an entry of data.ids
+	deadlineBytes   = 48   // an entry of collection.deadlines
+	collectionBytes = 2500 // a collection without rows, with its file and its directory
+	linkBytes       = 150  // the links of a node in a graph
+)
 
 // Memory estimates the memory used by the collection's rows and graphs. It excludes the cached metadata
 // indexes.
@@ -15,22 +24,46 @@ func (r *Reader) Memory() int64 {
 	return size
 }
 
+// Footprint estimates how much of Go's heap the collection needs, however short memory is. Unlike Memory, it
+// excludes the vectors that can be evicted. It includes the links of rows that still wait for a graph, because
+// writes can be far ahead of the builds.
+func (r *Reader) Footprint() int64 {
+	size, waiting := r.rowMemory(), int64(r.live)
+	for _, c := range r.chunks {
+		if r.evictable(c) {
+			size -= r.chunkVectorBytes(c)
+		}
+	}
+	if r.slab != nil {
+		size += 4 * int64(slabValues(r.stride)-maxChunk*r.stride) // The newest chunk keeps its whole slab alive.
+	}
+	for _, g := range r.index.graphs {
+		size += g.Bytes() - g.OffHeapBytes()
+		waiting -= int64(g.Len())
+	}
+	if cfg := r.collection.cfg; !cfg.NoIndex && int(r.live) >= cfg.MinGraphRows {
+		size += linkBytes * max(waiting, 0)
+	}
+	return size
+}
+
 // memory estimates the memory used by the collection's rows and metadata indexes. It excludes the graphs.
 func (r *Reader) memory() int64 {
 	return r.rowMemory() + r.metadata.Bytes() + r.metadata.vocabulary.Bytes()
 }
 
 func (r *Reader) rowMemory() int64 {
-	size := r.text + idBytes*int64(r.live)
+	size := collectionBytes + r.textHeap + idBytes*int64(r.live) + 4*int64(len(r.recycled))
 	for _, c := range r.chunks {
 		rows := int64(len(c.points))
+		size += alloc.Size(int(unsafe.Sizeof(*c)))
 		if c.vectors.Load() != nil {
-			size += 4 * rows * int64(r.stride)
+			size += r.chunkVectorBytes(c)
 		}
 		size += rows * int64(unsafe.Sizeof(point{})+unsafe.Sizeof(c.scale[0])+unsafe.Sizeof(c.died[0]))
 		size += 8*int64(len(c.norm)) + int64(len(c.extents))*int64(unsafe.Sizeof(extent{}))
 		if expires := c.expires.Load(); expires != nil {
-			size += 8 * rows
+			size += (8 + deadlineBytes) * rows
 		}
 		if codes := c.codes.Load(); codes != nil {
 			size += int64(len(codes.bytes))
@@ -38,6 +71,9 @@ func (r *Reader) rowMemory() int64 {
 	}
 	return size
 }
+
+// chunkVectorBytes returns the memory that the vectors of a chunk take while they are not evicted.
+func (r *Reader) chunkVectorBytes(c *chunk) int64 { return alloc.Size(4 * len(c.points) * r.stride) }
 
 // OffHeapBytes returns the memory of the graphs that is outside the Go heap.
 func (s *Store) OffHeapBytes() uint64 {

@@ -58,7 +58,10 @@ func memoryParts() []memoryPart {
 }
 
 func (s memorySources) keys() (bytes int64) {
-	s.store.View(func(v *fsm.View) { bytes = v.State.Memory() + v.Docs.Memory() })
+	s.store.View(func(v *fsm.View) {
+		rows, replaced := v.Docs.Memory()
+		bytes = v.State.Memory() + rows + replaced
+	})
 	return bytes
 }
 

@@ -136,7 +136,7 @@ func copyDamaged(t *testing.T, from, to, name string, at int) {
 func TestDamagedEntryWhileRunning(t *testing.T) {
 	var fatal error
 	mem := raft.NewInmemStore()
-	s := newLog(memoryLog{mem}, func(err error) { fatal = err })
+	s := newLog(&memoryLog{InmemStore: mem}, func(err error) { fatal = err })
 	const last = recentEntries + 1 // This many entries evict the first entry from the cache.
 	for i := range uint64(last) {
 		must(t, s.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: []byte("right")}))

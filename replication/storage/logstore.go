@@ -22,13 +22,6 @@ type monotonicLog interface {
 	raft.MonotonicLogStore
 }
 
-// memoryLog is raft's in-memory log store. It is used only by a node without peers, which never installs a
-// snapshot.
-type memoryLog struct{ *raft.InmemStore }
-
-// IsMonotonic implements raft.MonotonicLogStore.
-func (memoryLog) IsMonotonic() bool { return true }
-
 // Log is the raft.LogStore. It ends the process after a failed write, because the entries may or may not be on disk.
 type Log struct {
 	monotonicLog

@@ -22,7 +22,7 @@ func (c *countedLog) GetLog(index uint64, l *raft.Log) error {
 // TestRecentEntries checks that the newest entries are read from the cache, and that they always match what
 // was stored.
 func TestRecentEntries(t *testing.T) {
-	disk := &countedLog{memoryLog: memoryLog{raft.NewInmemStore()}}
+	disk := &countedLog{memoryLog: memoryLog{InmemStore: raft.NewInmemStore()}}
 	s := newLog(disk, func(err error) { t.Error(err) })
 	read := func(index, term uint64, reads int) {
 		t.Helper()

@@ -73,7 +73,7 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
 		mem := raft.NewInmemStore()
 		s.Applied = &Applied{}
-		s.Log, s.Stable, s.Snapshots = newLog(memoryLog{mem}, cfg.Fatal), mem, &s.memory
+		s.Log, s.Stable, s.Snapshots = newLog(&memoryLog{InmemStore: mem}, cfg.Fatal), mem, &s.memory
 		return s, nil
 	}
 	if err := s.open(cfg.Dir); err != nil {
