@@ -132,24 +132,22 @@ func (c *Cluster) checkDeletesAccepted() {
 // because every member holds all data.
 func TestLowMemory(t *testing.T) {
 	t.Parallel()
-	live := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
+	limits := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
-		live := live[id]
-		h.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 }
+		limit := limits[id]
+		h.Memory = func() (uint64, uint64) { return 0, limit.Load() }
 	}})
 	c.Leader().set("k", "v")
 	small := c.Followers()[0]
-	live[small.ID].Store(80 << 20)
+	limits[small.ID].Store(2 << 20)
 	keys := 0
 	c.wait("the leader to refuse writes", func() (err error) {
-		for i := 0; i < 10 && err == nil; i++ {
-			keys++
-			_, _, err = small.Set(c.ctx(), strconv.Itoa(keys), strings.Repeat("x", 60_000))
-		}
-		return checkInsufficientStorage(err, small.ID+" uses 80 of its 100 MiB")
+		keys++
+		_, _, err = small.Set(c.ctx(), strconv.Itoa(keys%40), strings.Repeat("x", 60_000))
+		return errors.Join(checkInsufficientStorage(err, small.ID+" uses "), checkInsufficientStorage(err, "of its 2 MiB"))
 	})
 	c.checkDeletesAccepted()
-	live[small.ID].Store(10 << 20)
+	limits[small.ID].Store(100 << 20)
 	c.wait("writes to be taken again", func() error {
 		_, _, err := small.Set(c.ctx(), "room", "again")
 		return err

@@ -104,7 +104,7 @@ func (b *bounder) run(ctx context.Context) {
 		if room := b.room.Load(); room != 0 {
 			b.adjust(ctx, boundsFor(room))
 		}
-		if b.memory.Shortage() != "" && time.Since(b.advancedAt) >= shortInterval {
+		if b.memory.Crowded() && time.Since(b.advancedAt) >= shortInterval {
 			b.advancedAt = time.Now()
 			b.advance(ctx)
 		}

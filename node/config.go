@@ -73,6 +73,10 @@ type Config struct {
 	// ApplyFailpoint is passed on as fsm.Config.Failpoint. It is used by end-to-end tests.
 	ApplyFailpoint func(entry []byte) error
 
+	// MemoryLimit returns how many bytes of memory the process may use, inside and outside of Go's heap. If it is
+	// nil, the memory limit of the Go runtime applies.
+	MemoryLimit func() uint64
+
 	// MaxPeerConns limits the incoming connections on the peer port. Zero means 1024.
 	MaxPeerConns int
 

@@ -29,7 +29,7 @@ func TestIndexKeysWithinMemory(t *testing.T) {
 	if _, err := n.State.Batch(ctx, batch, nil); err != nil {
 		t.Fatal(err)
 	}
-	small := &State{n, host.NewMemory(func() (uint64, uint64) { return 1 << 20, 4 << 20 })}
+	small := &State{n, host.NewMemory(func() (uint64, uint64) { return 1 << 20, 4 << 20 }, nil)}
 	small.memory.Measure(host.Held{})
 
 	for _, fitting := range [][]string{keys[:40], slices.Repeat(keys[:1], 256)} {

@@ -9,31 +9,24 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestLowMemory checks that once the store has grown close to the limit, only writes that free space are
-// accepted until the usage is clearly lower.
+// TestLowMemory checks that only writes that free space are accepted while the data is close to the limit, however
+// full the heap is.
 func TestLowMemory(t *testing.T) {
 	t.Parallel()
+	const limit = 10 << 20
 	var live atomic.Uint64
-	n := open(t, func(c *settings) { c.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 } })
+	n := open(t, func(c *settings) { c.Memory = func() (uint64, uint64) { return live.Load(), limit } })
 	ctx := timeout(t)
 	write := func() error { _, err := n.State.Put(ctx, put("k", "1"), nil); return err }
 	if err := write(); err != nil {
 		t.Fatal(err)
-	}
-	setLive := func(bytes uint64) {
-		live.Store(bytes)
-		testenv.WaitFor(t, func() error {
-			if parts := n.Reserves.MemoryParts(); parts["other"]+int64(parts.InUse()) != int64(bytes) {
-				return fmt.Errorf("measured %v", parts)
-			}
-			return nil
-		})
 	}
 	testenv.WaitFor(t, func() error {
 		if n.Reserves.Resources().MemoryLive == 0 {
@@ -41,42 +34,61 @@ func TestLowMemory(t *testing.T) {
 		}
 		return nil
 	})
-	setLive(95 << 20)
-	if shortage := n.Health.memory.Shortage(); shortage != "" {
-		t.Errorf("although nothing was stored, the node%s", shortage)
-	}
-	setLive(71 << 20)
-	if _, err := n.State.Put(ctx, put("large", strings.Repeat("1", 3<<20)), nil); err != nil {
+	batch := record.StateBatch{Puts: []record.StatePut{
+		put("large", strings.Repeat("1", 6<<20)), put("excess", strings.Repeat("1", 1<<19)),
+	}}
+	if _, err := n.State.Batch(ctx, batch, nil); err != nil {
 		t.Fatal(err)
 	}
 	testenv.WaitFor(t, func() error {
-		if err := write(); !fault.Is(err, fault.InsufficientStorage) || !strings.Contains(err.Error(), "71 of its 100 MiB") {
+		err := write()
+		if !fault.Is(err, fault.InsufficientStorage) || !strings.Contains(err.Error(), "7 of its 10 MiB") ||
+			!strings.Contains(err.Error(), "keys 6 MiB") {
 			return fmt.Errorf("a write answers %v", err)
 		}
 		return nil
 	})
-	if err := write(); !strings.Contains(err.Error(), "the largest parts are other ") {
-		t.Errorf("the refusal does not name the parts: %v", err)
-	}
-	if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}, nil); err != nil {
-		t.Errorf("delete: %v", err)
-	}
 	if err := firstError(n.Health.Ready(ctx)); err != nil {
 		t.Errorf("not ready: %v", err)
 	}
-	setLive(66 << 20)
-	if err := write(); !fault.Is(err, fault.InsufficientStorage) {
-		t.Errorf("a little less is no room: %v", err)
+	live.Store(3 * limit)
+	if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("excess")}, nil); err != nil {
+		t.Errorf("delete: %v", err)
 	}
-	if view, err := n.Members.Cluster(ctx); err != nil || view.Members[0].Memory != 66<<20 || view.Members[0].MemoryLimit != 100<<20 {
-		t.Errorf("the cluster is %+v: %v", view, err)
-	}
-	live.Store(60 << 20)
 	testenv.WaitFor(t, write)
+	testenv.WaitFor(t, func() error {
+		view, err := n.Members.Cluster(ctx)
+		if err != nil || view.Members[0].Memory != 3*limit || view.Members[0].MemoryLimit != limit {
+			return fmt.Errorf("the cluster is %+v: %v", view, err)
+		}
+		return nil
+	})
 }
 
-// TestCachesBeforeRefusals checks that growing data evicts cached indexes, events and idle SQL connections,
-// and that writes are refused only when the data itself does not fit.
+// TestFullHeapEvictsNoKey checks that memory which is not data does not shorten the life of idempotency keys.
+func TestFullHeapEvictsNoKey(t *testing.T) {
+	t.Parallel()
+	const limit = 10 << 20
+	s := openSmall(t, limit, func(*settings) {})
+	s.waitForBounds(boundsFor(limit / 100 * 60))
+	s.add()
+	s.patch("ann", 1000, 100)
+	s.skipped.Add(int64(2 * idempotency.MinLife))
+	s.data.Store(limit)
+	testenv.WaitFor(t, func() error {
+		if live := s.Reserves.Resources().MemoryLive; live < limit {
+			return fmt.Errorf("only %d bytes are in use", live)
+		}
+		return nil
+	})
+	s.bounds.adjust(timeout(t), boundsFor(s.Health.memory.ForTables()))
+	if !s.add() {
+		t.Error("the add ran twice")
+	}
+}
+
+// TestCachesBeforeRefusals checks that a growing heap evicts cached indexes, events and idle SQL connections
+// while writes are accepted.
 func TestCachesBeforeRefusals(t *testing.T) {
 	t.Parallel()
 	const limit = 100 << 20
@@ -127,8 +139,6 @@ func TestCachesBeforeRefusals(t *testing.T) {
 		}
 		return nil
 	})
-	// Fill 69 percent of the memory with data. Unless the cached indexes are evicted, the usage exceeds the 70
-	// percent at which writes are refused.
 	data.Store(limit / 100 * 69)
 	testenv.WaitFor(t, func() error {
 		if err := write(0); err != nil {

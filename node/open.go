@@ -69,7 +69,7 @@ func newBuilder(cfg Config, hooks Hooks) *builder {
 		cfg: cfg, hooks: hooks, log: log,
 
 		disk:      host.NewDisk(cfg.Dir, hooks.FreeSpace),
-		memory:    host.NewMemory(hooks.Memory),
+		memory:    host.NewMemory(hooks.Memory, cfg.MemoryLimit),
 		rebuilder: integrity.NewRebuilder(cfg.Dir, log),
 		apiKey:    &apiKeyGuard{dir: cfg.Dir, log: log, keyed: map[string]bool{}},
 		clock:     &clock{dir: cfg.Dir, log: log, wall: hooks.Wall, boot: hooks.Boot, steady: hooks.Steady},
@@ -192,6 +192,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		LogEnds:        b.store.LogEnds,
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
+		Pace:           b.pace,
 		Rank:           cluster.Rank,
 		Settle:         b.settle,
 		StaleAfter:     h.StaleAfter,
@@ -246,6 +247,13 @@ func (b *builder) admit(urgency write.Urgency) error {
 	return n.Reserves.Admit(urgency)
 }
 
+// pace is called on the leader before each entry is appended to the log.
+func (b *builder) pace(ctx context.Context, bytes int) {
+	if n := b.node.Load(); n != nil {
+		n.Reserves.Pace(ctx, bytes)
+	}
+}
+
 // settle is called on the leader before it chooses a read index.
 func (b *builder) settle(ctx context.Context) {
 	if n := b.node.Load(); n != nil {
@@ -258,6 +266,10 @@ func (b *builder) settle(ctx context.Context) {
 func (b *builder) info() []byte {
 	sql := b.store.SQLTransactions().Stats()
 	b.disk.Refresh()
+	n := b.node.Load()
+	if n != nil {
+		n.Reserves.Recount()
+	}
 	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
@@ -270,7 +282,7 @@ func (b *builder) info() []byte {
 	if b.hooks.FirstFormat {
 		i.Format = 0
 	}
-	if n := b.node.Load(); n != nil {
+	if n != nil {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()
 		i.DiskUse, i.StaleMS = n.Reserves.DiskUse(), n.Staleness().Milliseconds()
@@ -312,7 +324,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	}
 	n.Reserves = reserve.New(reserve.Config{
 		Store: store, Replica: replica, Members: members, Disk: b.disk, Memory: b.memory, Logger: log,
-		Rebuilder: b.rebuilder, Checksum: n.Checksum, OnMeasured: n.bounds.observe,
+		Rebuilder: b.rebuilder, Checksum: n.Checksum, OnMeasured: n.bounds.observe, InMemory: cfg.Dir == "",
 	})
 	n.Integrity = integrity.NewMonitor(integrity.Config{
 		Store: store, Replica: replica, Members: members, Rebuilder: b.rebuilder, Logger: log,

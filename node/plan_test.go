@@ -250,6 +250,9 @@ func TestClaimOnFullMemory(t *testing.T) {
 	})
 	fillCollections(t, n, 2*cheapScanItems, 1)
 	const indexBytes = 2 * cheapScanItems * 60
+	if _, err := n.State.Put(timeout(t), put("ballast", strings.Repeat("1", indexShare*indexBytes)), nil); err != nil {
+		t.Fatal(err)
+	}
 	setLimit := func(bytes uint64) {
 		limit.Store(bytes)
 		testenv.WaitFor(t, func() error {

@@ -66,6 +66,9 @@ type Config struct {
 	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the
 	// limit is unknown.
 	MemoryLimit func() uint64
+	// Pace is called on the leader with the size of each entry before it is written, and may be nil. It may block
+	// to slow writes down, but not after the context has ended.
+	Pace func(ctx context.Context, bytes int)
 	// Rank interprets the Cluster.Info of a voter for a leader that chooses a successor. It returns the voter's
 	// priority, and whether the voter should avoid the leadership. If Rank is nil, all voters rank equally.
 	Rank func(info []byte) (priority int, unfit bool)
@@ -141,6 +144,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MemoryLimit == nil {
 		c.MemoryLimit = func() uint64 { return 0 }
+	}
+	if c.Pace == nil {
+		c.Pace = func(context.Context, int) {}
 	}
 	if c.Rank == nil {
 		c.Rank = func([]byte) (int, bool) { return 0, false }

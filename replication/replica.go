@@ -263,10 +263,14 @@ func (r *Replica) wire(reroute task.Signal) {
 	}
 	r.Disk = r.storage
 
+	throttle := func(bytes int) {
+		r.Snapshots.Throttle()
+		cfg.Pace(r.tasks, bytes)
+	}
 	r.writer = write.New(write.Config{
 		Session: r.identity.Start().Nonce, Raft: r.raft, Leadership: leadership, Machine: r.machine, Port: r.port,
 		Timeout: cfg.Timeouts.Request, Encode: cfg.Machine.EncodeEntry, Admit: cfg.Disk.Admit, Urgency: cfg.Disk.Urgency,
-		Throttle: r.Snapshots.Throttle, Refusal: r.Refusal, Reroute: reroute,
+		Throttle: throttle, Refusal: r.Refusal, Reroute: reroute,
 		LogBytes: cfg.Retention.LogBytes, MemoryLimit: cfg.MemoryLimit,
 		Tasks: r.tasks, Logger: log, Tracer: cfg.Tracer,
 	})

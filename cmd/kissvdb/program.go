@@ -24,7 +24,7 @@ type Program struct {
 
 	// Tune configures the Go runtime for running a node, like tuning.Start. If it is nil, the runtime is
 	// left unchanged.
-	Tune func(ctx context.Context) (builders int)
+	Tune func(ctx context.Context) (builders int, memoryLimit func() uint64)
 
 	// Economize configures the Go runtime for reading a backup, like tuning.Economize. If it is nil, the
 	// runtime is left unchanged.

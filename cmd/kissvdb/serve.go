@@ -50,9 +50,10 @@ func (*serveCommand) Help() string {
 // Run runs the node until ctx ends or the node fails. If the node's data is damaged, Run restarts the node,
 // which then copies the data from the other nodes.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
-	builders := 0
+	var builders int
+	var memoryLimit func() uint64
 	if p.Tune != nil {
-		builders = p.Tune(ctx)
+		builders, memoryLimit = p.Tune(ctx)
 	}
 	if err := c.checkReachable(ctx); err != nil {
 		return err
@@ -89,7 +90,7 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	}
 	tracer, flush := otlp.Open(c.otlpConfig(), log)
 	defer flush()
-	cfg.Tracer, cfg.ApplyFailpoint = tracer, p.ApplyFailpoint
+	cfg.Tracer, cfg.ApplyFailpoint, cfg.MemoryLimit = tracer, p.ApplyFailpoint, memoryLimit
 	for {
 		apiCfg := c.apiConfig(base, pair, peerPair, files)
 		apiCfg.Tracer = tracer

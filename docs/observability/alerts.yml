@@ -161,7 +161,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses most of its memory"
-          description: Run `kissvdb status --memory` to see what uses the memory. Delete data, or give all nodes more memory. Writes fail at 70 %.
+          description: Run `kissvdb status --memory` to see what uses the memory. Delete data, or give all nodes more memory. Writes fail when data takes 70 %.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
       - alert: KissVDBOverloaded
         expr: |

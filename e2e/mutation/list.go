@@ -572,8 +572,8 @@ var mutations = []mutation{
 		name:   "no-memory-limit",
 		breaks: "no member's memory is filled",
 		file:   "node/host/memory.go",
-		old:    "return m.above(memoryReserve) && growth > memoryGrowth && !m.transient()",
-		new:    "return false",
+		old:    "	if !l.above(memoryFull) {\n",
+		new:    "	if !l.above(memoryFull) || l.room > 0 {\n",
 		by:     test("e2e", "TestLowMemory"), says: "the leader to refuse writes",
 	},
 }

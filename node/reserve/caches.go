@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// Caches hold what a node can rebuild or read again. They get only the memory that the data leaves free,
-// and are evicted before a write is refused:
+// Caches hold what a node can rebuild or read again. They are not data, and get only the memory that the data
+// and the running requests leave free:
 //
 //	cache                  owner       budget
 //	indexes for updates    indexer     a fixed share of the memory limit
@@ -41,42 +41,35 @@ type caches struct {
 
 // limit measures the memory and sets the limits of the caches.
 func (c *caches) limit() {
-	held := host.Held{
-		OffHeap: c.offHeap,
-		Indexes: uint64(c.store.Cache().Stats().Bytes),
-		Events:  uint64(c.store.Events().CacheBytes()),
-	}
 	var forUpdates int64
-	c.store.View(func(v *fsm.View) {
-		held.Tables = uint64(v.State.Size().Deleted) + uint64(v.Idempotency.Bytes)
-		forUpdates = v.State.IndexMemory()
-	})
-	held.Indexes += uint64(forUpdates)
-	c.memory.Measure(held)
+	c.store.View(func(v *fsm.View) { forUpdates = v.State.IndexMemory() })
+	c.memory.Measure(host.Held{OffHeap: c.offHeap, Indexes: uint64(c.store.Cache().Stats().Bytes + forUpdates)})
 	budget := max(c.memory.ForCaches()-forUpdates, 0)
 	c.store.Cache().SetLimit(budget)
 	c.store.Events().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
 	c.store.SQL().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
 }
 
-// balance distributes the memory among the caches, and decides whether memory is low. Memory is declared
-// low only if it is still short after evicting the caches and forcing a garbage collection.
+// balance distributes the memory among the caches.
 func (c *caches) balance() {
-	vectors, offset := c.store.Vectors(), c.store.Offset()
+	vectors := c.store.Vectors()
 	c.offHeap = vectors.OffHeapBytes()
 	c.limit()
-	if c.memory.CollectionDue(offset) {
-		if err := vectors.Evict(); err != nil {
-			c.log.Warn("cannot evict vectors from memory", "error", err)
-		}
-		c.memory.Collect(offset)
-		c.limit()
-	}
-	c.memory.UpdateLow()
 	if bytes, ok := c.memory.ForVectors(vectors.Resident()); ok {
 		vectors.SetResident(bytes)
 	}
+	if c.memory.Crowded() {
+		c.free()
+	}
 	vectors.SetHeadroom(c.memory.Headroom())
+}
+
+// free frees the memory that is neither data nor governed by the limit of a cache.
+func (c *caches) free() {
+	if err := c.store.Vectors().Evict(); err != nil {
+		c.log.Warn("cannot evict vectors from memory", "error", err)
+	}
+	c.store.FreeReplacedDocuments()
 }
 
 // followCollections sleeps for d, and returns false if ctx ends first. If the process has a memory limit, it

@@ -19,8 +19,7 @@ type MemoryParts map[string]int64
 // evicted before writes are refused.
 type memoryPart struct {
 	name string
-	// advice tells an operator how to shrink the part. It is empty for caches, which are evicted
-	// automatically.
+	// advice tells an operator how to shrink the part. It is empty for parts that do not count as data.
 	advice string
 	// outside is true if the part is allocated outside of Go's heap and lowers the heap's memory limit, instead
 	// of being counted as memory in use.
@@ -39,8 +38,6 @@ type memorySources struct {
 // otherPart is the key in MemoryParts for memory that is in use but cannot be attributed to a component.
 const otherPart = "other"
 
-const adviceOther = "send fewer large requests at a time"
-
 // memoryParts lists all parts. docs/MONITORING.md describes them, and the console has their labels.
 func memoryParts() []memoryPart {
 	return []memoryPart{
@@ -49,7 +46,7 @@ func memoryParts() []memoryPart {
 		{name: "tombstones", advice: "wait until tombstones are forgotten", measure: memorySources.tombstones},
 		{name: "idempotency_keys", advice: "wait until idempotency keys are forgotten", measure: memorySources.answers},
 		{name: "sql_transactions", advice: "end the open SQL transaction", measure: memorySources.sqlTransactions},
-		{name: "log", advice: adviceOther, measure: memorySources.log},
+		{name: "log", measure: memorySources.log},
 		{name: "indexes", index: true, measure: memorySources.indexes},
 		{name: "update_indexes", index: true, measure: memorySources.updateIndexes},
 		{name: "events", measure: memorySources.events},
@@ -157,9 +154,6 @@ func (p MemoryParts) explain() string {
 // adviceFor returns advice on how to shrink the named part. It returns "" for an unknown part, which a
 // newer member may report.
 func adviceFor(name string) string {
-	if name == otherPart {
-		return adviceOther
-	}
 	for _, p := range memoryParts() {
 		if p.name == name {
 			return p.advice

@@ -13,7 +13,7 @@ func TestShortageNamesTheLargestParts(t *testing.T) {
 			"keys": 150 << 20, "other": 9 << 20, "events": 2 << 20,
 		},
 		"; the largest parts are idempotency_keys 90 MiB, unknown 40 MiB, log 20 MiB: wait until idempotency " +
-			"keys are forgotten, or send fewer large requests at a time, or give it more memory": {
+			"keys are forgotten, or give it more memory": {
 			"idempotency_keys": 90 << 20, "unknown": 40 << 20, "log": 20 << 20, "keys": 10 << 20,
 		},
 	} {

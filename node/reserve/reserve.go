@@ -7,6 +7,8 @@
 //
 //	reserve.go       measuring, and deciding which writes the leader refuses
 //	memoryparts.go   the memory use of each component
+//	stored.go        the memory that counts as data
+//	pace.go          slowing writes down while memory is short
 //	caches.go        the limits of the caches
 //	cleanup.go       freeing disk space
 //	reclaim.go       returning the space of deleted SQL rows
@@ -127,6 +129,8 @@ type Config struct {
 	Disk      *host.Disk
 	Memory    *host.Memory
 	Logger    *slog.Logger
+	// InMemory is true if the node has no data directory.
+	InMemory bool
 
 	// Checksum is called only for its side effect of appending a log entry, because Raft takes a snapshot only
 	// if the log has a new entry.
@@ -141,7 +145,9 @@ type Reserves struct {
 	cfg      Config
 	caches   caches
 	refusals refusals
+	pacer    pacer
 	sources  memorySources
+	scanned  atomic.Pointer[host.Stored] // the result of memorySources.scan; nil before the first measurement
 	parts    atomic.Pointer[MemoryParts] // nil before the first measurement
 	diskUse  atomic.Value                // holds the string that DiskUse returns
 
@@ -171,6 +177,14 @@ func (r *Reserves) Admit(urgency write.Urgency) error {
 	return err
 }
 
+// Pace is called on the leader with the size of each entry, by one goroutine. It delays the entry if writes would
+// otherwise fill the free memory of a member within seconds.
+func (r *Reserves) Pace(ctx context.Context, bytes int) {
+	var written int64
+	r.cfg.Store.View(func(v *fsm.View) { written = v.State.Size().Written })
+	r.pacer.wait(ctx, bytes, written)
+}
+
 // React immediately reevaluates which writes to refuse whenever this node admits a write although its disk is
 // low. The periodic check once per Interval could come too late, because even a short SQL statement can write a
 // lot of data and use up the space reserved for deletes. React runs until ctx ends.
@@ -193,7 +207,7 @@ func (r *Reserves) Run(ctx context.Context) {
 			r.cfg.Logger.Warn("cannot create the spare file", "error", err)
 		}
 		r.measureDiskUse()
-		r.cfg.Memory.SetStored(r.sources.stored())
+		r.countData()
 		r.caches.balance()
 		parts := r.sources.measure(r.cfg.Memory.Total())
 		r.parts.Store(&parts)
@@ -208,6 +222,7 @@ func (r *Reserves) Run(ctx context.Context) {
 			members = r.cfg.Members.Poll(ctx)
 		}
 		r.refusals.update(members, r.cfg.Members.Self())
+		r.pacer.update(members)
 		r.cfg.OnMeasured(members)
 	}
 }
@@ -225,14 +240,6 @@ func (r *Reserves) measureDiskUse() {
 func (r *Reserves) DiskUse() string {
 	use, _ := r.diskUse.Load().(string)
 	return use
-}
-
-// stored measures the memory that remains in use after the running requests have ended, excluding cached
-// indexes.
-func (s memorySources) stored() (stored host.Stored) {
-	stored.Bytes = s.keys() + s.vectors() + s.tombstones() + s.answers() + s.sqlTransactions() + s.events()
-	s.store.View(func(v *fsm.View) { stored.Released = v.State.Size().Released() })
-	return stored
 }
 
 // Resources holds the disk space and memory of a node in bytes. Zero means unknown.

@@ -23,7 +23,7 @@ func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
 	if len(all) == 0 {
 		return nil
 	}
-	w.cfg.Throttle()
+	w.cfg.Throttle(sizeOf(all))
 	var b *batch
 	batches := make([]session.Batch, 0, 1+len(forwarded))
 	if len(own) > 0 {

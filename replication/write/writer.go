@@ -43,7 +43,7 @@ type Config struct {
 
 	Admit    func(Urgency) error         // refuses records on a leader whose disk is nearly full
 	Urgency  func(record []byte) Urgency // classifies a record for Admit
-	Throttle func()                      // called before each entry is written; may block to slow writes down
+	Throttle func(bytes int)             // called with the size of each entry; may block to slow writes down
 	Refusal  func() error                // returns an error while this node must not accept writes
 	Reroute  task.Signal                 // must be notified when the leader changes or Refusal starts to fail
 

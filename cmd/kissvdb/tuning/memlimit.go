@@ -26,17 +26,18 @@ const (
 
 // limitMemory sets the memory limit of the Go runtime. It takes the lowest of GOMEMLIMIT, the memory of the
 // container or machine, and the address space, and subtracts the memory that SQLite and the vector graphs
-// use outside the Go heap. GOMEMLIMIT=off disables the limit. The returned function keeps adjusting the
-// limit as off-heap usage changes, until ctx ends.
-func limitMemory(root string) (follow func(ctx context.Context)) {
+// use outside the Go heap. GOMEMLIMIT=off disables the limit. total returns the limit before the subtraction,
+// and is nil if there is none. follow keeps adjusting the limit as off-heap usage changes, until ctx ends.
+func limitMemory(root string) (total func() uint64, follow func(ctx context.Context)) {
 	configured, machine := debug.SetMemoryLimit(-1), machineMemory(root)
 	if os.Getenv("GOMEMLIMIT") == "off" || machine == math.MaxInt64 {
-		return func(context.Context) {}
+		return nil, func(context.Context) {}
 	}
 	limit := func() int64 { return heapLimit(configured, min(machine, addressableMemory()), outsideMemory(root)) }
+	total = func() uint64 { return uint64(heapLimit(configured, min(machine, addressableMemory()), 0)) }
 	set := limit()
 	debug.SetMemoryLimit(set)
-	return func(ctx context.Context) {
+	return total, func(ctx context.Context) {
 		tick := time.NewTicker(limitsPeriod)
 		defer tick.Stop()
 		for {

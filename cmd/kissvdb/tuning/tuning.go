@@ -14,14 +14,15 @@ import (
 )
 
 // Start tunes the scheduler, the memory limit and the garbage collector, and keeps adjusting the memory
-// limit and the collector until ctx ends. It returns the number of threads that may build vector graphs. A
-// process may call Start only once, while it is idle.
-func Start(ctx context.Context) (builders int) {
+// limit and the collector until ctx ends. It returns the number of threads that may build vector graphs, and
+// a value for node.Config.MemoryLimit. A process may call Start only once, while it is idle.
+func Start(ctx context.Context) (builders int, memoryLimit func() uint64) {
 	throttleSysmon()
-	go limitMemory("/")(ctx)
+	memoryLimit, follow := limitMemory("/")
+	go follow(ctx)
 	// prepareHeap must run after limitMemory, because it reads the memory limit.
 	go tuneGC(ctx, prepareHeap())
-	return addBuilders()
+	return addBuilders(), memoryLimit
 }
 
 // maxBuilders is the maximum number of threads that build vector graphs.
