@@ -31,7 +31,7 @@ func TestInstallWithinMemory(t *testing.T) {
 	t.Parallel()
 	// The sizes are in MiB. The constant program is an allowance for the pages of the executable, which
 	// count toward the measured peak but not toward GOMEMLIMIT.
-	const data, limit, program = 140, 240, 60
+	const data, limit, program = 150, 240, 60
 	c := newProcesses(t, 1)
 	leader, replica := c.nodes[0], c.addReplica("replica")
 	leader.environ = []string{"RAFT_LOG_MAX_BYTES=16777216"}
@@ -44,12 +44,8 @@ func TestInstallWithinMemory(t *testing.T) {
 		}
 		return err
 	}
-	// Wait for the replica after each step. A backlog of entries would fill its memory, and writes would be refused.
-	offset := leader.putLarge("k", 4)
-	for written := 4; written < data; written += 2 {
-		offset = leader.putLarge(fmt.Sprint("m", written, "-"), 2)
-		replica.await("data", func() error { return read(offset) })
-	}
+	offset := leader.putLarge("k", data)
+	replica.await("data", func() error { return read(offset) })
 	replica.Signal(syscall.SIGSTOP)
 
 	for written := 0.0; written < metricValue(t, leader, "kissvdb_raft_log_bytes")+24<<20; written += 4 << 20 {
