@@ -50,6 +50,7 @@
 //	scope.go                                 the filters that limit a reader
 //	empty.go, key.go, ambiguity.go           properties of a filter
 //	keyindex.go                              finds the filters that an item may match
+//	memo.go                                  shares the scan of a document among filters
 //	work.go                                  the cost of evaluating a filter, and its limit
 //	scan.go, path.go, quote.go               reading JSON without decoding it
 //	value.go, number.go, order.go            canonical forms, exact numbers, comparison

@@ -176,6 +176,7 @@ func TestTwins(t *testing.T) {
 			decoded[i] = decode(t, docs[i])
 		}
 		index, rows := &Index{Cache: cache.New()}, Bitmap(nil)
+		memos := make([]Memo, len(docs))
 		for n := uint32(0); n <= 200; n += uint32(1 + m.IntN(40)) {
 			// A tight limit causes columns to be evicted, refused or left incomplete.
 			if seed%2 == 1 {
@@ -191,6 +192,12 @@ func TestTwins(t *testing.T) {
 				want := naiveFilter(naive, decoded[i])
 				if f.Match("", docs[i]) != want || rows.Contains(i) != want {
 					t.Fatalf("%s on %s: naive says %v, Match %v, Rows %v", filter, docs[i], want, f.Match("", docs[i]), rows.Contains(i))
+				}
+				if got := memos[i].Match(f, "", docs[i]); got != want {
+					t.Fatalf("%s on %s: naive says %v, but a memo says %v", filter, docs[i], want, got)
+				}
+				if values := memos[i].Find(f); values != nil && values.Match(f) != want {
+					t.Fatalf("%s on %s: naive says %v, but the values in the memo do not", filter, docs[i], want)
 				}
 				compared++
 				if want {
