@@ -14,7 +14,7 @@ import (
 )
 
 // frameBuffer is the size in bytes of the buffer in which events are collected before they are written.
-const frameBuffer = 32 << 10
+const frameBuffer = event.MaxSelected
 
 // frameBuffers is a pool that all streams share, so that an idle stream holds no buffer.
 var frameBuffers = sync.Pool{New: func() any { return new([frameBuffer]byte) }}
@@ -31,7 +31,8 @@ type streamSource interface {
 }
 
 // stream is an open event stream. It pulls events from the event log instead of queuing them, so a slow
-// client does not increase its memory use.
+// client does not increase its memory use: while the stream is blocked in a write, it holds its position and the
+// bytes of that write, but no events.
 type stream struct {
 	source streamSource
 	log    *event.Log
@@ -128,14 +129,12 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 	defer frameBuffers.Put(pooled)
 	buf := appendEvent(pooled[:0], "snapshot", offsetData{snapshot.Offset}, "id:")
 	for e, err := range snapshot.Events(ctx) {
-		if err == nil && len(buf) >= frameBuffer/2 {
-			err = errors.Join(s.missingKey(), s.out.write(buf))
-			buf = buf[:0]
-		}
 		if err != nil {
 			return err
 		}
-		buf = e.AppendItem(buf)
+		if buf, err = s.writeIfFull(e.AppendItem(buf), pooled); err != nil {
+			return err
+		}
 	}
 	buf = appendEvent(buf, "caught_up", caughtUpData{snapshot.Offset}, idField(snapshot.Offset))
 	if err := s.out.flush(buf); err != nil {
@@ -145,11 +144,21 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 	return nil
 }
 
+// writeIfFull writes buf once it is half as large as pooled, and returns the buffer for the next events. A buffer
+// that a large event has made outgrow pooled is dropped.
+func (s *stream) writeIfFull(buf []byte, pooled *[frameBuffer]byte) ([]byte, error) {
+	if len(buf) < frameBuffer/2 {
+		return buf, nil
+	}
+	return pooled[:0], errors.Join(s.missingKey(), s.out.write(buf))
+}
+
 // errHistoryGone is returned by deliver when a live view has missed events and needs a new snapshot.
 var errHistoryGone = errors.New("api: the events are no longer kept")
 
 // deliver sends batches of events until ctx ends or an error occurs.
 func (s *stream) deliver(ctx context.Context) error {
+	defer s.out.pacer.Rest()
 	for {
 		if err := ctx.Err(); err != nil {
 			return err // Next does not check ctx as long as events are available.
@@ -182,40 +191,50 @@ func (s *stream) deliver(ctx context.Context) error {
 	}
 }
 
-// send writes the events of a batch that the bearer may read, and flushes once.
+// send writes the events of a batch that the bearer may read. It does not use the batch after the first write, so
+// that the events can be freed while the client is slow.
 func (s *stream) send(batch event.Batch) error {
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
-	defer frameBuffers.Put(pooled)
-	buf := pooled[:0]
+	before, large, after := s.render(pooled[:0], batch)
+	size := len(before) + len(large)
+	err := s.out.write(before)
+	frameBuffers.Put(pooled)
+	if err != nil {
+		return err
+	}
+	if err := s.out.write(large); err != nil {
+		return err
+	}
+	if err := s.out.write(after); err != nil {
+		return err
+	}
+	// After a long write, let the next batch take the rest along, which saves a system call.
+	if !s.out.unflushed || size >= frameBuffer/2 && s.events.HasMore() {
+		return nil
+	}
+	return s.out.flush(nil)
+}
+
+// render appends what the stream sends for a batch to buf. An event that is a batch of its own and is too large
+// for buf is not copied: render then returns its shared bytes as large, and what follows them as after.
+func (s *stream) render(buf []byte, batch event.Batch) (before, large, after []byte) {
 	if batch.Gap != nil {
 		s.gaps.Inc()
 		buf = append(buf, batch.Gap.SSE()...)
 	}
-	mustFlush := len(buf) > 0 || s.tx.last != 0
 	for _, e := range batch.Events {
 		if !s.bearer.mayReadEvent(&e.Event) {
 			continue
 		}
-		mustFlush = true
 		buf = s.tx.appendEnd(buf, e.Offset-1)
 		s.tx.track(e)
 		frame := e.SSE()
-		if len(buf)+len(frame) > cap(buf) {
-			if err := s.out.write(buf); err != nil {
-				return err
-			}
-			buf = buf[:0]
+		if len(frame) > frameBuffer && len(batch.Events) == 1 {
+			return buf, frame, s.tx.appendEnd(nil, batch.Last)
 		}
-		if len(frame) <= cap(buf) {
-			buf = append(buf, frame...)
-		} else if err := s.out.write(frame); err != nil {
-			return err
-		}
+		buf = append(buf, frame...)
 	}
-	if !mustFlush {
-		return nil
-	}
-	return s.out.flush(s.tx.appendEnd(buf, batch.Last))
+	return s.tx.appendEnd(buf, batch.Last), nil, nil
 }
 
 // reportCaughtUp sends the caught_up event once the stream has reached s.target, the newest offset when the

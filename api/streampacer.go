@@ -44,20 +44,29 @@ func (p *streamPacer) Work(ctx context.Context, estimate time.Duration) error {
 		p.work += estimate
 		return nil
 	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	p.Rest()
 	if estimate == event.UnknownWork && !p.token.Limited() {
 		// UnknownWork stands for a scan of the stored data. As in a find request, a scan needs a concurrency
 		// slot only if the token has rate limits.
 		return nil
 	}
-	return p.awaitTurn(ctx, estimate)
+	return p.awaitTurn(ctx, poolFor(estimate), estimate)
+}
+
+// CatchUp implements event.Pacer.
+func (p *streamPacer) CatchUp(ctx context.Context) error {
+	p.Rest()
+	return p.awaitTurn(ctx, access.CatchUps, event.BatchWork)
 }
 
 // awaitTurn waits until the token has a free concurrency slot and its time budget for streams is no longer
 // overdrawn.
-func (p *streamPacer) awaitTurn(ctx context.Context, estimate time.Duration) error {
+func (p *streamPacer) awaitTurn(ctx context.Context, pool access.Pool, estimate time.Duration) error {
 	for {
-		leave, err := p.limiter.Enter(ctx, p.token, poolFor(estimate))
+		leave, err := p.limiter.Enter(ctx, p.token, pool)
 		if err != nil {
 			return err
 		}

@@ -246,7 +246,7 @@ func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known b
 // transaction's last offset, so that the stream can mark the end of the transaction.
 func (s *stream) resumeTransaction(ctx context.Context, after uint64) (err error) {
 	if s.tx.enabled {
-		s.tx.last, err = s.log.TransactionEnd(ctx, after)
+		s.tx.last, err = s.log.TransactionEnd(ctx, after, s.out.pacer)
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
@@ -137,17 +136,16 @@ func (s *stream) sendGroup(first []byte, g *node.Group, last []byte) error {
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
 	buf := append(pooled[:0], first...)
+	var err error
 	for _, e := range g.Deleted {
-		buf = e.AppendItem(buf)
+		if buf, err = s.writeIfFull(e.AppendItem(buf), pooled); err != nil {
+			return err
+		}
 	}
 	for _, e := range g.Updated {
-		if len(buf) >= frameBuffer/2 {
-			if err := errors.Join(s.missingKey(), s.out.write(buf)); err != nil {
-				return err
-			}
-			buf = buf[:0]
+		if buf, err = s.writeIfFull(e.AppendItemAt(buf, e.Position), pooled); err != nil {
+			return err
 		}
-		buf = e.AppendItemAt(buf, e.Position)
 	}
 	return s.out.flush(append(buf, last...))
 }

@@ -22,12 +22,16 @@ type eventWriter struct {
 	pacer     *streamPacer
 	ctx       context.Context // the stream's context
 
-	flushed  time.Time // the time of the last flush
-	extended time.Time // the time when the write deadline was last extended
+	unflushed bool      // whether anything was written after the last flush
+	flushed   time.Time // the time of the last flush
+	extended  time.Time // the time when the write deadline was last extended
 }
 
 // write writes b, which must consist of whole events, as soon as the token's byte rate allows it.
 func (ew *eventWriter) write(b []byte) error {
+	if len(b) == 0 {
+		return nil
+	}
 	if err := ew.pacer.send(ew.ctx, len(b)); err != nil {
 		return err
 	}
@@ -48,6 +52,7 @@ func (ew *eventWriter) writeNow(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
+	ew.unflushed = true
 	_, err := ew.w.Write(b)
 	return err
 }
@@ -57,7 +62,8 @@ func (ew *eventWriter) flush(b []byte) error {
 	if err := ew.write(b); err != nil {
 		return err
 	}
-	ew.flushed = time.Now()
+	ew.pacer.Rest()
+	ew.flushed, ew.unflushed = time.Now(), false
 	return ew.w.flush()
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -104,6 +105,7 @@ func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error)
 	}
 	w.offset = max(w.offset, w.txEnd)
 	if w.needsFind() {
+		w.reader.Pacer.Rest() // LiveSnapshot waits while the node installs a Raft snapshot.
 		s, err := w.n.LiveSnapshot(ctx, w.filter, w.sort, w.reader)
 		if err != nil {
 			return nil, err
@@ -222,7 +224,9 @@ func (w *Window) group() *Group {
 	for i, r := range w.rows {
 		if old := gone[r.key]; old == nil || old.revision != r.revision {
 			e := w.event(record.StateUpdated, r)
-			e.Value, e.Revision, e.ExpiresAt = []byte(r.value), r.revision, r.expiresAt
+			// The event shares the document, usually with the store, so that a slow client holds no copy of it.
+			e.Value = unsafe.Slice(unsafe.StringData(r.value), len(r.value))
+			e.Revision, e.ExpiresAt = r.revision, r.expiresAt
 			g.Updated = append(g.Updated, PlacedEvent{e, i})
 		}
 		delete(gone, r.key)

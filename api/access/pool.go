@@ -8,7 +8,8 @@ import (
 )
 
 // Pool identifies a kind of work whose concurrency is limited for each bearer of a token. A "turn" is one
-// of the concurrency slots of a pool. Each bearer has its own pools, so one bearer never waits for another.
+// of the concurrency slots of a pool. Each bearer has its own pools, so one bearer waits for another only
+// in CatchUps.
 type Pool int
 
 // These are the kinds of work that have a concurrency limit.
@@ -34,6 +35,12 @@ const (
 	QuickFilters
 	MediumFilters
 	SlowFilters
+
+	// CatchUps is the pool for event streams that read and filter a batch of events while they are far behind. It
+	// is separate so that they do not delay the streams that are up to date.
+	CatchUps
+	// allCatchUps is the one pool that all bearers share; see Limiter.Enter.
+	allCatchUps
 )
 
 // size returns how many operations one bearer may run concurrently in the pool.
@@ -66,8 +73,27 @@ type queue struct {
 
 // Enter blocks until the bearer of t has a free slot in pool p. The caller must call leave to release the
 // slot. Callers are served in FIFO order. If ctx ends first, Enter returns ctx.Err(). t may be nil.
+//
+// A slot in CatchUps comes with a slot in a pool of the same size that all bearers share, because the streams of
+// thousands of bearers resume at once after a failover. Each bearer has only a few streams in the queue of that
+// pool, so the bearers take turns.
 func (l *Limiter) Enter(ctx context.Context, t *Token, p Pool) (leave func(), err error) {
-	id := poolID{accountID(t.Bearer()), p}
+	leaveOwn, err := l.enter(ctx, poolID{accountID(t.Bearer()), p})
+	if err != nil || p != CatchUps {
+		return leaveOwn, err
+	}
+	leaveShared, err := l.enter(ctx, poolID{pool: allCatchUps})
+	if err != nil {
+		leaveOwn()
+		return nil, err
+	}
+	return func() {
+		leaveShared()
+		leaveOwn()
+	}, nil
+}
+
+func (l *Limiter) enter(ctx context.Context, id poolID) (leave func(), err error) {
 	q := l.joinQueue(id)
 	if err := q.turns.Acquire(ctx, 1); err != nil {
 		l.leaveQueue(id, q)

@@ -4,22 +4,13 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync/atomic"
-
-	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 const (
 	defaultBatch = 512
 	batchBytes   = 256 << 10 // approximate size limit of a batch, which may be exceeded to complete a transaction
-	// splitBytes is the size from which a batch that is read from a file is allowed to end inside a
-	// transaction. Each reader of a file decodes its own copy of the events, so without this limit a large
-	// transaction would be held in memory once per reader.
-	splitBytes = 2 * batchBytes
-
-	// maxReplays is how many cursors may read files at once. This limits open files,
-	// memory and load when many clients reconnect.
-	maxReplays = 8
 )
 
 // readers holds the state that all cursors and subscriptions of a log share.
@@ -30,17 +21,20 @@ type readers struct {
 	dispatcher *dispatcher     // wakes the subscriptions that have a filter
 	previous   *previousValues // the values that recent events have replaced
 	closed     <-chan struct{}
-	replays    chan struct{} // a semaphore that admits maxReplays readers of files
+	ended      context.Context // a context that has ended, for calls that must not wait
+	blocks     *blockCache
 	epoch      atomic.Uint64 // the offset at which the log resumed after a backup was restored
 
 	fromRing, fromFiles atomic.Uint64 // the numbers of events delivered from memory and from files
 }
 
-func newReaders(current func() *view, dir *directory, previous *previousValues, closed <-chan struct{}) *readers {
-	r := &readers{
-		view: current, dir: dir, changed: newSignal(), previous: previous, closed: closed,
-		replays: make(chan struct{}, maxReplays),
-	}
+func newReaders(
+	current func() *view, dir *directory, blocks *blockCache, previous *previousValues, closed <-chan struct{},
+) *readers {
+	r := &readers{view: current, dir: dir, blocks: blocks, changed: newSignal(), previous: previous, closed: closed}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	r.ended = ended
 	r.dispatcher = newDispatcher(r)
 	previous.horizon = func() uint64 {
 		// Read the head before calling dispatcher.horizon, which can miss a subscription that joins
@@ -59,16 +53,12 @@ func (r *readers) notify() {
 	r.previous.published()
 }
 
-// Cursor reads the log forward from its own position. Between calls it holds no queue
+// Cursor reads the log forward from its own position. Between calls it holds no events
 // and no open file. It must not be used concurrently.
 type Cursor struct {
 	shared *readers
-	pos    uint64        // the last offset that was delivered or reported as missing
-	files  segmentReader // the position of the last read from a segment file
-	splits bool          // whether a batch may end inside a transaction
-	// urgent is set for the dispatcher's own cursor. That cursor does not wait for one of the maxReplays
-	// slots before it reads a file, and its reads are not counted in Stats.
-	urgent bool
+	pos    uint64 // the last offset that was delivered or reported as missing
+	splits bool   // whether a batch may end inside a transaction
 }
 
 // Cursor returns a cursor that starts at offset after+1. If that offset is beyond Head, the cursor waits
@@ -76,12 +66,19 @@ type Cursor struct {
 func (l *Log) Cursor(after uint64) *Cursor { return &Cursor{shared: l.readers, pos: after} }
 
 // TransactionEnd returns the last offset of the transaction that contains the events at both offset and
-// offset+1, or 0 if the log has no such transaction. It returns the same errors as Cursor.Next.
-func (l *Log) TransactionEnd(ctx context.Context, offset uint64) (uint64, error) {
+// offset+1, or 0 if the log has no such transaction. It waits for pacer before it reads a file, and returns the
+// same errors as Cursor.Next.
+func (l *Log) TransactionEnd(ctx context.Context, offset uint64, pacer Pacer) (uint64, error) {
 	if offset == 0 || offset >= l.Head() {
 		return 0, nil
 	}
 	c := Cursor{shared: l.readers, pos: offset, splits: true}
+	if c.behindRing(l.catalog.current()) {
+		if err := pacer.CatchUp(ctx); err != nil {
+			return 0, err
+		}
+		defer pacer.Rest()
+	}
 	b, err := c.Next(ctx, 1)
 	if err != nil || b.Gap != nil || spanOf(b.Events[0]).first > offset {
 		return 0, err
@@ -97,32 +94,53 @@ func (c *Cursor) Position() uint64 { return c.pos }
 // with the error of ctx, ErrClosed, or an error that wraps ErrCorrupt if the next event
 // is damaged on disk; then the position does not change.
 func (c *Cursor) Next(ctx context.Context, limit int) (Batch, error) {
-	if limit <= 0 {
-		limit = defaultBatch
-	}
+	b, err := c.next(ctx, limit)
+	c.shared.count(b, len(b.Events))
+	return b, err
+}
+
+// next is like Next, but the events do not count in Stats.
+func (c *Cursor) next(ctx context.Context, limit int) (Batch, error) {
 	for {
 		v := c.shared.view()
-		if v.closed {
-			return Batch{}, ErrClosed
-		}
 		b, err := c.read(ctx, v, limit)
 		if err != nil || b.Last != 0 {
 			return b, err
 		}
-		changed := c.shared.changed.wait()
-		if c.shared.view() != v {
-			continue
+		if err := c.shared.awaitChange(ctx, v); err != nil {
+			return Batch{}, err
 		}
-		select {
-		case <-ctx.Done():
-			return Batch{}, ctx.Err()
-		case <-changed:
-		}
+	}
+}
+
+// awaitChange waits until v may no longer be the newest view.
+func (r *readers) awaitChange(ctx context.Context, v *view) error {
+	changed := r.changed.wait()
+	if r.view() != v {
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-changed:
+		return nil
+	}
+}
+
+// count records in Stats that n events of b have been read.
+func (r *readers) count(b Batch, n int) {
+	if b.fromFiles {
+		r.fromFiles.Add(uint64(n))
+	} else {
+		r.fromRing.Add(uint64(n))
 	}
 }
 
 // read returns the next batch in v; it is empty if there is none.
 func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
+	if v.closed {
+		return Batch{}, ErrClosed
+	}
 	if c.pos >= v.head {
 		return Batch{}, nil
 	}
@@ -131,40 +149,36 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 		c.pos = gap.To
 		return Batch{Gap: gap, Last: c.pos}, nil
 	}
-	if events := readRing(v, c.pos+1, limit); len(events) > 0 {
-		return c.deliver(events, &c.shared.fromRing), nil
+	if limit <= 0 {
+		limit = defaultBatch
 	}
-	if len(v.segs) == 0 {
-		// The event is not in the ring, and the log has no files to fall back on. It must have been evicted
-		// after v was published, so the next view will report it as a gap.
-		return Batch{}, nil
+	b := Batch{Events: c.readRing(v, limit)}
+	var err error
+	// If the event is not in the ring and the log has no files, it must have been evicted after v was published,
+	// so the next view will report it as a gap.
+	if len(b.Events) == 0 && len(v.segs) > 0 {
+		b.fromFiles = true
+		b.Events, err = c.readFiles(ctx, v, limit)
 	}
-	events, err := c.readFiles(ctx, v, limit)
-	if err != nil || len(events) == 0 {
+	if len(b.Events) == 0 {
 		return Batch{}, err
 	}
-	return c.deliver(events, &c.shared.fromFiles), nil
-}
-
-func (c *Cursor) deliver(events []*Event, count *atomic.Uint64) Batch {
-	if !c.urgent {
-		count.Add(uint64(len(events)))
-	}
-	last := events[len(events)-1]
+	last := b.Events[len(b.Events)-1]
 	c.pos = last.Offset
-	return Batch{Events: events, Last: c.pos, Partial: !last.atTxBoundary()}
+	b.Last, b.Partial = last.Offset, !last.atTxBoundary()
+	return b, nil
 }
 
 // behindRing reports whether the cursor's next event was published but is no longer in the in-memory ring.
-func (c *Cursor) behindRing() bool {
-	v := c.shared.view()
-	return c.pos < v.head && v.ring.get(c.pos+1) == nil
-}
+func (c *Cursor) behindRing(v *view) bool { return c.pos < v.head && v.ring.get(c.pos+1) == nil }
 
-// readRing returns events from the in-memory ring, starting at the given offset. It returns at most limit
-// events, unless more are needed to complete a transaction. It returns nil if the first event is not in the
-// ring.
-func readRing(v *view, from uint64, limit int) []*Event {
+// mayEndAt reports whether a batch of the cursor may end with e.
+func (c *Cursor) mayEndAt(e *Event) bool { return c.splits || e.atTxBoundary() }
+
+// readRing returns the events after the position from the in-memory ring. It returns at most limit events,
+// unless more are needed to complete a transaction. It returns nil if the first event is not in the ring.
+func (c *Cursor) readRing(v *view, limit int) []*Event {
+	from := c.pos + 1
 	e := v.ring.get(from)
 	if e == nil {
 		return nil
@@ -175,7 +189,7 @@ func readRing(v *view, from uint64, limit int) []*Event {
 		events = append(events, e)
 		bytes += payload(&e.Event)
 		offset++
-		if offset > v.head || (len(events) >= limit || bytes >= batchBytes) && e.atTxBoundary() {
+		if offset > v.head || (len(events) >= limit || bytes >= batchBytes) && c.mayEndAt(e) {
 			return events
 		}
 	}
@@ -194,14 +208,6 @@ func wholeTransactions(events []*Event) []*Event {
 // it returns no events and no error, the files have changed, and the caller must try
 // again.
 func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, error) {
-	if !c.urgent {
-		select {
-		case c.shared.replays <- struct{}{}:
-			defer func() { <-c.shared.replays }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
 	from := c.pos + 1
 	seg, last := v.find(from)
 	if last < from {
@@ -209,19 +215,10 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 		// the file. The caller must retry with a newer view.
 		return nil, nil
 	}
-	if !seg.extends(c.files.seg) || c.files.next != from {
-		c.files.seek(seg, from)
-	}
-	c.files.seg = seg
-	events, err := c.readSegment(seg, from, last, limit)
-	if err == nil && c.splits {
+	events, err := c.readSegment(ctx, seg, last, limit)
+	if err == nil {
 		return events, nil
 	}
-	if err == nil {
-		// The end of the last transaction may not have been written to the file yet.
-		return wholeTransactions(events), nil
-	}
-	c.files = segmentReader{}
 	now := c.shared.view()
 	if now.closed {
 		return nil, ErrClosed
@@ -241,11 +238,31 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 	return nil, err
 }
 
-func (c *Cursor) readSegment(seg *segment, from, last uint64, limit int) ([]*Event, error) {
-	f, err := durable.Open(seg.path)
-	if err != nil {
-		return nil, err
+// readSegment returns up to limit events of one block of seg, from the position up to at most the offset last. It
+// returns more only to complete a transaction.
+func (c *Cursor) readSegment(ctx context.Context, seg *segment, last uint64, limit int) ([]*Event, error) {
+	var events []*Event
+	for from, until := c.pos+1, min(c.pos+uint64(limit), last); ; {
+		index := seg.blockOf(from)
+		block, err := c.shared.blocks.get(ctx, seg, index)
+		if err != nil {
+			return nil, err
+		}
+		first := seg.blocks[index].first
+		// The part has no spare capacity, so that appending to it cannot change the shared block.
+		part := slices.Clip(block[from-first : min(until, seg.blockEnd(index))-first+1])
+		if events == nil {
+			events = part
+		} else {
+			events = append(events, part...)
+		}
+		e := events[len(events)-1]
+		if c.mayEndAt(e) {
+			return events, nil
+		}
+		if e.TxLast > last {
+			return wholeTransactions(events), nil // The end of the transaction is not in the file yet.
+		}
+		from, until = e.Offset+1, e.TxLast
 	}
-	defer f.Close()
-	return c.files.events(f, c.shared.dir.dec, from, last, limit, c.splits)
 }

@@ -171,30 +171,6 @@ func TestRingIsBoundedByBytes(t *testing.T) {
 	}
 }
 
-// TestReplayLimit checks that a cursor waits while maxReplays other cursors are reading files, and
-// continues when one of them has finished.
-func TestReplayLimit(t *testing.T) {
-	t.Parallel()
-	cfg, m := testConfig(t.TempDir()), generator{value: 100}
-	cfg.Ring = 1
-	l := open(t, cfg)
-	fill(t, l, m, 200, 9)
-	for range maxReplays {
-		l.readers.replays <- struct{}{}
-	}
-	c := l.Cursor(0)
-	if !blocked(t, c) {
-		t.Fatal("read files out of turn")
-	}
-	<-l.readers.replays
-	if b, err := c.Next(t.Context(), 1); err != nil || b.Last != 1 {
-		t.Fatalf("%+v, %v", b, err)
-	}
-	for range maxReplays - 1 {
-		<-l.readers.replays
-	}
-}
-
 // TestFileEndsInsideTransaction checks that a cursor does not split a transaction of which only the
 // beginning has been written to the file. The first batch must end before the transaction, and the second
 // must contain all of it.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // TestTornTail truncates the active segment at every byte of its last records. The reopened log must end
@@ -134,6 +135,7 @@ func TestFlippedBitUnderOpenLog(t *testing.T) {
 	for i, seg := range segs {
 		flips(t, seg.path, func(at int, content []byte) {
 			writeFileRaw(t, seg.path, content)
+			l.readers.blocks.trim(time.Now()) // A cached block would be served without a look at the file.
 			before := l.Stats().Corrupt
 			_, _, err := drain(t, l, m, seg.first-1, 5)
 			if err != nil && (!errors.Is(err, ErrCorrupt) || l.Stats().Corrupt == before) {

@@ -76,7 +76,7 @@ type dispatcher struct {
 func newDispatcher(r *readers) *dispatcher {
 	return &dispatcher{
 		readers: r, raised: make(chan struct{}, 1),
-		cursor: Cursor{shared: r, splits: true, urgent: true}, previous: previousReader{source: r.previous},
+		cursor: Cursor{shared: r, splits: true}, previous: previousReader{source: r.previous},
 		interests: newInterests(), inboxes: map[*inbox]struct{}{}, unfiltered: map[*inbox]struct{}{},
 	}
 }
@@ -212,7 +212,7 @@ func (d *dispatcher) read(ctx context.Context) (Batch, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return d.cursor.Next(ctx, defaultBatch)
+	return d.cursor.next(ctx, defaultBatch)
 }
 
 // touch records that e belongs to the topic t. It does nothing if t is nil.

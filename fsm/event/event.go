@@ -11,10 +11,11 @@
 //	catalog.go, sealer.go               views and retention; sealing in the background
 //	cursor.go, signal.go                reading, and waiting for more
 //	filter.go, subscription.go          selecting events, and following a selection
-//	pacer.go                            when filters may run
+//	pacer.go                            when streams may use the CPU
 //	dispatcher.go, interests.go         waking only the subscriptions that may select an event
 //	previous.go, spill.go               the values that events replaced, for subscriptions that lag
 //	ring.go, render.go                  the newest events in memory, and their stream format
+//	cache.go                            the decoded blocks that readers of files share
 //	buffer.go                           the history in memory mode
 //	segment.go, sealed.go, reader.go    the file format, and reading it
 //	directory.go, recover.go, raw.go    segment files: creation, recovery, the old format
@@ -28,6 +29,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -37,14 +39,15 @@ var ErrClosed = errors.New("event: log is closed")
 // ErrCorrupt is wrapped by all errors about damaged data on disk or in a snapshot.
 var ErrCorrupt = errors.New("event: corrupt")
 
-// Event is a change in the log. It is shared by all cursors that read it from memory,
-// and must not be modified.
+// Event is a change in the log. It is shared by all cursors, and must not be modified.
 type Event struct {
 	record.Event
 
 	chain    uint64 // the hash chain after this event; set only for events in the ring
 	frame    atomic.Pointer[[]byte]
 	deletion atomic.Pointer[Event] // the cached deletion event that Event.unmatched returns
+	// newValues and oldValues hold what filters have looked up in the item after and before the event.
+	newValues, oldValues filter.Memo
 	// undecided is set if this event stands in for an event that the reader might not be allowed to see;
 	// see Event.placeholder.
 	undecided bool
@@ -99,14 +102,16 @@ func (e *Event) ref() (_ record.Ref, ok bool) {
 // asString returns a string that shares the bytes of an event, which never change.
 func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
+// creates reports whether e itself shows that its item did not exist before. If the item had expired, a separate
+// event has deleted it.
+func (e *Event) creates() bool {
+	return e.Type == record.VectorAdded || e.Type == record.StateUpdated && e.Revision == 1
+}
+
 // placeholder returns a substitute for e. It is used when the item's previous value is no longer available,
 // so that it is unknown whether the reader was allowed to see the item before e. The substitute has the
-// event type that the stream would show, but reveals nothing about the item. placeholder returns nil if e
-// is known to have created the item, because the reader cannot have seen it before.
+// event type that the stream would show, but reveals nothing about the item.
 func (e *Event) placeholder() *Event {
-	if e.Type == record.VectorAdded || e.Type == record.StateUpdated && e.Revision == 1 {
-		return nil
-	}
 	shown := e
 	if _, written := e.written(); written {
 		shown = e.unmatched()
@@ -140,13 +145,16 @@ func (e *Event) atTxBoundary() bool { return e.Offset >= e.TxLast }
 
 // Batch is the result of Cursor.Next: either a gap, or consecutive events.
 type Batch struct {
-	Gap    *Gap
+	Gap *Gap
+	// Events may be shared with other readers, and must not be modified.
 	Events []*Event
 	// Last is the new position of the cursor. The event at this offset may have been filtered out of
 	// Events.
 	Last uint64
 	// Partial is set if Last is inside a transaction. Only a Subscription returns such batches.
 	Partial bool
+
+	fromFiles bool
 }
 
 // undecided returns the offset of the first event in b for which the filter could not tell whether the

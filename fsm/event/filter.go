@@ -164,9 +164,9 @@ func (f *Filter) key() (path string, values []string, ok bool) {
 // Select returns the event that a stream shows for e. The result is e itself, a deletion event if e makes
 // the item stop matching the filter, or nil if the stream shows nothing.
 //
-// Without the item's previous value, Select assumes that the item matched before e. If it then cannot tell
-// whether the reader was allowed to see the item, it returns an event that reveals nothing about the item;
-// see Event.placeholder.
+// Without the item's previous value, Select assumes that the item matched before e, unless e has created it. If
+// it then cannot tell whether the reader was allowed to see the item, it returns an event that reveals nothing
+// about the item; see Event.placeholder.
 func (f *Filter) Select(e *Event) *Event {
 	shown, _ := f.SelectPaced(context.Background(), e, Unpaced{}) // Unpaced never returns an error.
 	return shown
@@ -175,19 +175,16 @@ func (f *Filter) Select(e *Event) *Event {
 // SelectPaced is like Select, but waits for pacer before it evaluates a filter. It fails only if pacer
 // fails.
 func (f *Filter) SelectPaced(ctx context.Context, e *Event, pacer Pacer) (*Event, error) {
-	return f.selectPaced(ctx, e, func(e *Event) record.Old { return e.Old }, pacer)
+	return f.selectWith(&matcher{ctx: ctx, pacer: pacer}, e)
 }
 
-// selectPaced is like SelectPaced, but calls oldOf to get the previous value of the item.
-func (f *Filter) selectPaced(
-	ctx context.Context, e *Event, oldOf func(*Event) record.Old, pacer Pacer,
-) (*Event, error) {
+// selectWith is like SelectPaced, but uses m to evaluate filters.
+func (f *Filter) selectWith(m *matcher, e *Event) (*Event, error) {
 	if !f.inScope(e) {
 		return nil, nil
 	}
-	m := matcher{ctx: ctx, pacer: pacer}
 	if f.comparesItems() {
-		e = f.selectContent(e, oldOf, &m)
+		e = f.selectContent(e, m)
 	}
 	if m.err != nil || e == nil || !f.HasType(e.Type) {
 		return nil, m.err
@@ -234,28 +231,42 @@ func (f *Filter) inCollection(e *Event) bool {
 	return len(e.Key) > len(f.document) && bytes.HasPrefix(e.Key, f.document)
 }
 
+// refOf returns e.ref() for an event that has passed inScope. It need not search the key for the collection if
+// the filter has selected one.
+func (f *Filter) refOf(e *Event) (_ record.Ref, ok bool) {
+	if f.collection == nil || len(e.Key) == 0 {
+		return e.ref()
+	}
+	id := asString(e.Key[len(f.document):])
+	return record.Ref{Model: record.Documents, Collection: asString(f.collection), ID: id}, true
+}
+
 // selectContent applies the content filter and the reader's scope to an event that has passed inScope. Its
 // result has the same meaning as the result of Select.
-func (f *Filter) selectContent(e *Event, oldOf func(*Event) record.Old, m *matcher) *Event {
-	ref, ok := e.ref()
+func (f *Filter) selectContent(e *Event, m *matcher) *Event {
+	ref, ok := f.refOf(e)
 	if !ok {
 		return e
 	}
 	visible := f.scope.Of(ref.Model, ref.Collection)
-	matches := func(item string) bool { return m.match(visible, ref.ID, item) && m.match(f.content, ref.ID, item) }
+	matches := func(item string, memo *filter.Memo) bool {
+		return m.match(visible, ref.ID, item, memo) && m.match(f.content, ref.ID, item, memo)
+	}
 	item, written := e.written()
 	switch {
 	case visible.IsZero():
 		return nil
-	case written && matches(item):
+	case written && matches(item, &e.newValues):
 		return e
 	case e.Type == record.VectorCollectionCreated || e.Type == record.VectorCollectionDeleted:
 		return e
+	case !e.Old.Known && e.creates():
+		return nil
 	}
-	switch old := oldOf(e); {
-	case old.Known && !(old.Found && matches(old.JSON)):
+	switch old, memo := m.old(e); {
+	case old.Known && !(old.Found && matches(old.JSON, memo)):
 		return nil // The item matched neither before nor after e, so the client has nothing to remove.
-	case !old.Known && visible != nil && !(written && m.match(visible, ref.ID, item)):
+	case !old.Known && visible != nil && !(written && m.match(visible, ref.ID, item, &e.newValues)):
 		return e.placeholder()
 	case written:
 		return e.unmatched()

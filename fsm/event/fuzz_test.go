@@ -121,9 +121,15 @@ func FuzzSealedSegment(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, from := range []uint64{seg.first, seg.first + (seg.last-seg.first)/2, seg.last} {
-			var r segmentReader
-			r.seek(seg, from)
-			if events, err := r.events(file, l.dir.dec, from, seg.last, 10, true); err == nil && len(events) > 0 && events[0].Offset != from {
+			if len(seg.blocks) == 0 {
+				break
+			}
+			index := seg.blockOf(from)
+			events, err := decodeBlock(file, l.dir.dec, seg, index)
+			if err != nil {
+				continue
+			}
+			if events = events[from-seg.blocks[index].first:]; events[0].Offset != from {
 				t.Fatalf("offset %d where %d belongs", events[0].Offset, from)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // ringBytes is the default and maximum memory limit of the ring buffer that caches the newest events. It
@@ -93,7 +94,8 @@ func Open(cfg Config) (*Log, error) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
-	l.readers = newReaders(c.current, dir, newPreviousValues(spill, cfg.Logger), ctx.Done())
+	blocks := newBlockCache(dir.dec, l.blockLimit)
+	l.readers = newReaders(c.current, dir, blocks, newPreviousValues(spill, cfg.Logger), ctx.Done())
 	l.wg.Go(func() { l.readers.changed.run(ctx) })
 	l.wg.Go(func() { l.readers.dispatcher.run(ctx) })
 	if cfg.Dir != "" {
@@ -123,13 +125,27 @@ func (l *Log) openFiles() (segs []*segment, err error) {
 	return append(segs, new(l.active.written())), nil
 }
 
-// SetCacheLimit limits the memory that is used to cache recent events. It takes effect at the next Publish,
-// and has no effect in memory mode.
-func (l *Log) SetCacheLimit(bytes int64) { l.ringLimit.Store(min(max(bytes, 1), ringBytes)) }
+// SetCacheLimit limits the memory of the newest events, from the next Publish on, and of the blocks that were
+// read from files; see Log.blockLimit. It also evicts the blocks that nobody has read for a while, so it should
+// be called regularly. It has no effect in memory mode.
+func (l *Log) SetCacheLimit(bytes int64) {
+	l.ringLimit.Store(min(max(bytes, 1), ringBytes))
+	l.readers.blocks.trim(time.Now().Add(-cacheExpiry))
+}
+
+// blockLimit returns the memory limit of the cached blocks. They get the part of the limit that the ring does not
+// use, but at least half of it. The ring does not shrink in their favor, because its events have their previous
+// values.
+func (l *Log) blockLimit() int64 {
+	limit := l.ringLimit.Load()
+	return max(limit-l.ringSize.Load(), limit/2)
+}
 
 // CacheBytes returns the approximate memory use of the cached events, including their rendered form and the
 // previous values that subscriptions may need.
-func (l *Log) CacheBytes() int64 { return l.ringSize.Load() + l.readers.previous.memory() }
+func (l *Log) CacheBytes() int64 {
+	return l.ringSize.Load() + l.readers.blocks.bytes.Load() + l.readers.previous.memory()
+}
 
 // Close ends all cursors with ErrClosed. It must not run concurrently with methods of
 // the applying goroutine.

@@ -166,12 +166,21 @@ func TestFiltersRunWhenPaced(t *testing.T) {
 	if b, err := slow.Next(t.Context(), 0); err == nil {
 		t.Fatalf("without a turn, the subscription returns %+v", b)
 	}
-	for i, offset := range want {
-		pacer.steps = 1000
+	var got []uint64
+	for pos := uint64(0); pos < l.Head(); {
+		const steps = 400
+		pacer.steps = steps
 		b, err := slow.Next(t.Context(), 0)
-		if err != nil || len(b.Events) != 1 || b.Events[0].Offset != offset || b.Partial != (i < 2) {
-			t.Errorf("batch %d is %+v: %v", i, b, err)
+		if err != nil || b.Last <= pos || b.Last > pos+steps || b.Partial != (b.Last < l.Head()) {
+			t.Fatalf("with %d steps, the batch after offset %d is %+v: %v", steps, pos, b, err)
 		}
+		for _, e := range b.Events {
+			got = append(got, e.Offset)
+		}
+		pos = b.Last
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the throttled subscription got %v, want %v", got, want)
 	}
 }
 

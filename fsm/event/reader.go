@@ -3,6 +3,7 @@ package event
 import (
 	"errors"
 	"io"
+	"slices"
 	"sort"
 
 	"github.com/klauspost/compress/zstd"
@@ -10,113 +11,62 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// segmentReader is a read position in a segment. The segment's file is passed to each call, so a cursor can
-// keep its segmentReader without keeping the file open.
-type segmentReader struct {
-	seg   *segment
-	next  uint64 // the offset of the next record to return
-	buf   []byte // frames that were read but not returned yet
-	block int    // the index of the next block to read
-
-	reuse   bool // whether buffers are reused, so that a frame is valid only until the next call
-	scratch []byte
+// blockOf returns the index of the block that contains offset, which must be in the segment.
+func (s *segment) blockOf(offset uint64) int {
+	return sort.Search(len(s.blocks), func(i int) bool { return s.blocks[i].first > offset }) - 1
 }
 
-// memory returns a buffer of n bytes. Unless r.reuse is set, the buffer is newly allocated, because decoded
-// events keep referring to it.
-func (r *segmentReader) memory(n int) []byte {
-	if !r.reuse {
-		return make([]byte, n)
+// blockEnd returns the offset of the last event in the block that has the given index.
+func (s *segment) blockEnd(index int) uint64 {
+	if index+1 < len(s.blocks) {
+		return s.blocks[index+1].first - 1
 	}
-	if cap(r.scratch) < n {
-		r.scratch = make([]byte, n)
-	}
-	return r.scratch[:n]
+	return s.last
 }
 
-// seek moves to the start of the block that contains offset.
-func (r *segmentReader) seek(seg *segment, offset uint64) {
-	*r = segmentReader{seg: seg, reuse: r.reuse, scratch: r.scratch}
-	r.block = sort.Search(len(seg.blocks), func(i int) bool { return seg.blocks[i].first > offset }) - 1
-	r.block = max(r.block, 0)
-	r.next = seg.first
-	if r.block < len(seg.blocks) {
-		r.next = seg.blocks[r.block].first
-	}
-}
-
-// frame returns the next verified record frame. It returns io.EOF after the last
-// complete record, and an error that wraps ErrCorrupt for invalid data. After an error,
-// seek must be called.
-func (r *segmentReader) frame(f io.ReaderAt, dec *zstd.Decoder) ([]byte, error) {
-	for {
-		frame, need, err := parseFrame(r.buf)
-		if err == nil {
-			r.buf = r.buf[need:]
-			r.next++
-			return frame, nil
-		}
-		if !errors.Is(err, errShort) {
-			return nil, err
-		}
-		if err := r.fillBlock(f, dec); err != nil {
-			return nil, err
-		}
-	}
-}
-
-func (r *segmentReader) fillBlock(f io.ReaderAt, dec *zstd.Decoder) error {
-	switch {
-	case len(r.buf) != 0:
-		return corruptf("a block ends inside a record")
-	case r.block == len(r.seg.blocks):
-		return io.EOF
-	}
-	k := r.seg.blocks[r.block]
-	if k.first != r.next {
-		return corruptf("block starts at offset %d, expected %d", k.first, r.next)
-	}
-	raw, err := readBlock(f, dec, k, r.memory(int(k.raw)))
-	if err != nil {
-		return err
-	}
-	r.buf = raw
-	r.block++
-	return nil
-}
-
-// events returns events with offsets in the range [from, last], which must end within the segment. Once the
-// number of events reaches limit or their size reaches batchBytes, it stops at the next transaction
-// boundary. If split is true, it also stops at about splitBytes, even inside a transaction.
-func (r *segmentReader) events(
-	f io.ReaderAt, dec *zstd.Decoder, from, last uint64, limit int, split bool,
-) ([]*Event, error) {
-	var out []*Event
-	bytes := 0
-	for r.next <= last {
-		offset := r.next
-		frame, err := r.frame(f, dec)
-		if errors.Is(err, io.EOF) {
-			return nil, corruptf("the file ends before offset %d", offset)
+// eachFrame verifies and decodes the records in raw, the content of the block that has the given index, and
+// calls fn for each. The events refer to raw.
+func (s *segment) eachFrame(index int, raw []byte, fn func(frame []byte, e record.Event) error) error {
+	for offset, end := s.blocks[index].first, s.blockEnd(index); offset <= end; offset++ {
+		frame, size, err := parseFrame(raw)
+		if errors.Is(err, errShort) {
+			return corruptf("a block ends before offset %d", offset)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		e, err := decodeFrame(frame, offset)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if offset < from {
-			continue
+		if err := fn(frame, e); err != nil {
+			return err
 		}
-		out = append(out, &Event{Event: e})
-		bytes += len(frame)
-		full := len(out) >= limit || bytes >= batchBytes
-		if full && out[len(out)-1].atTxBoundary() || split && bytes+len(out)*eventOverhead >= splitBytes {
-			break
-		}
+		raw = raw[size:]
 	}
-	return out, nil
+	if len(raw) > 0 {
+		return corruptf("a block continues after offset %d", s.blockEnd(index))
+	}
+	return nil
+}
+
+// decodeBlock returns all events of the block of seg that has the given index. Each event is a separate
+// allocation, so a reader that holds one of them keeps only that event and the bytes of the block in memory.
+func decodeBlock(f io.ReaderAt, dec *zstd.Decoder, seg *segment, index int) ([]*Event, error) {
+	k := seg.blocks[index]
+	raw, err := readBlock(f, dec, k, make([]byte, k.raw))
+	if err != nil {
+		return nil, err
+	}
+	var events []*Event
+	err = seg.eachFrame(index, raw, func(_ []byte, e record.Event) error {
+		events = append(events, &Event{Event: e})
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return events, nil
 }
 
 // scanned is a record found by scan. Its bytes are only valid until the callback
@@ -127,29 +77,40 @@ type scanned struct {
 	chain uint64 // the hash chain after the event
 }
 
+// errScanned ends a scan in the middle of a block.
+var errScanned = errors.New("event: the scan has reached its last offset")
+
 // scan verifies the records of seg from its start to offset last, and calls fn for each. It returns the
 // hash chain after the last valid record, even if it fails. The error is io.EOF if the file ends before
 // last.
 func scan(
 	f io.ReaderAt, dec *zstd.Decoder, seg *segment, last uint64, fn func(*scanned) error,
 ) (chain uint64, err error) {
-	r := segmentReader{reuse: true}
-	r.seek(seg, seg.first)
-	s := scanned{chain: seg.chain}
+	var raw []byte
+	var s scanned
 	chain = seg.chain
-	for r.next <= last {
-		offset := r.next
-		if s.frame, err = r.frame(f, dec); err != nil {
-			return chain, err
+	visit := func(frame []byte, e record.Event) error {
+		if e.Offset > last {
+			return errScanned
 		}
-		if s.event, err = decodeFrame(s.frame, offset); err != nil {
-			return chain, err
-		}
-		s.chain = record.Chain(s.chain, s.frame[frameHeader:])
-		if err = fn(&s); err != nil {
-			return chain, err
+		s = scanned{event: e, frame: frame, chain: record.Chain(chain, frame[frameHeader:])}
+		if err := fn(&s); err != nil {
+			return err
 		}
 		chain = s.chain
+		return nil
+	}
+	for i := 0; i < len(seg.blocks) && seg.blocks[i].first <= last; i++ {
+		k := seg.blocks[i]
+		if raw, err = readBlock(f, dec, k, slices.Grow(raw[:0], int(k.raw))); err != nil {
+			return chain, err
+		}
+		if err := seg.eachFrame(i, raw, visit); err != nil && !errors.Is(err, errScanned) {
+			return chain, err
+		}
+	}
+	if last > seg.last {
+		return chain, io.EOF
 	}
 	return chain, nil
 }
