@@ -37,8 +37,8 @@ type frozen struct {
 	queries     *plan.Frozen
 }
 
-// freeze copies the stores in O(1). The caller must release the copy. The second argument must be true if
-// the copy will be written to a snapshot.
+// freeze copies the stores without copying their items. The caller must release the copy. The second argument
+// must be true if the copy will be written to a snapshot.
 func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	if f.spill != nil {
 		return nil, errSpilled
@@ -47,13 +47,15 @@ func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	if err != nil {
 		return nil, err
 	}
+	// This takes time for each collection, and needs no lock against readers.
+	vectors := f.view.Vectors.Freeze(f.view.Offset, files)
 	f.mu.Lock() // Cloning a copy-on-write tree modifies it, so readers must be locked out.
 	defer f.mu.Unlock()
 	return &frozen{
 		index: index, offset: f.view.Offset, time: f.view.Time,
 		chain: f.events.Chain(), format: f.format, epoch: f.view.Epoch, agreement: f.agreement,
 		state: f.view.State.Freeze(), idempotency: f.idempotency.Freeze(),
-		vectors: f.view.Vectors.Freeze(f.view.Offset, files), sql: sql, sqlTx: f.sql.Freeze(),
+		vectors: vectors, sql: sql, sqlTx: f.sql.Freeze(),
 		queries: f.queries.Freeze(f.view.State, f.format),
 	}, nil
 }
@@ -90,7 +92,7 @@ func (f *FSM) BeginBackup() (end func()) {
 	return func() { f.backups.Add(-1) }
 }
 
-// Snapshot freezes all stores in O(1). persist writes them to w, and calls attach for each file that the
+// Snapshot freezes all stores. persist writes them to w, and calls attach for each file that the
 // snapshot shares with the stores. It may run on any goroutine, concurrently with everything else. release
 // must be called after persist, or instead of it.
 //

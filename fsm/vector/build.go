@@ -66,7 +66,7 @@ func (p *plan) bytes(r *Reader) int64 {
 // build runs one graph build for each collection that needs it. It reports whether it should be called
 // again without waiting for a write.
 func (k *maintainer) build() (again bool) {
-	for _, c := range k.collections() {
+	for _, c := range k.s.activeCollections() {
 		if k.ctx.Err() != nil {
 			return false
 		}

@@ -32,6 +32,8 @@ type collection struct {
 	// earliest is the earliest time in deadlines, or zero if no point expires.
 	earliest    uint64
 	maintenance maintenance
+	// settled is the collection's part of Store.settled, which is zero while it is active.
+	settled usage
 }
 
 func (s *Store) newCollection(

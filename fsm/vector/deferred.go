@@ -75,6 +75,5 @@ func (s *Store) load(name string) {
 		return
 	}
 	rc.c.data.Store(rc.data)
-	s.collections[name] = rc.c
-	s.scheduleExpiry(rc.c)
+	s.addCollection(rc.c)
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"unsafe"
 
 	"github.com/cespare/xxhash/v2"
@@ -65,8 +63,7 @@ func (s *Store) Freeze(offset uint64, files bool) *Frozen {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	z := &Frozen{s: s}
-	for _, name := range slices.Sorted(maps.Keys(s.collections)) {
-		c := s.collections[name]
+	for _, c := range s.collections.Scan {
 		d := c.data.Load()
 		f := &frozenCollection{Reader: c.reader(offset, 0), chain: d.file.chain}
 		if files && c.directory != nil {
@@ -173,6 +170,9 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 // findGraphs selects the graph files to include in the snapshot: all graphs of the manifest, or none.
 // Including them saves the restoring node from building its own.
 func (c *frozenCollection) findGraphs() {
+	if len(c.index.graphs) == 0 {
+		return // Most collections are small, so their manifests are not worth reading.
+	}
 	m, err := c.file.directory.manifest(c.file.header)
 	if err != nil || m.Covered > c.rows {
 		// The manifest is unreadable, or describes data newer than the snapshot.

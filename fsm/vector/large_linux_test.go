@@ -36,7 +36,7 @@ func BenchmarkLarge(b *testing.B) {
 	made := newTopics(*largeDim)
 	h := newHarness(b, cfg)
 	h.create("c", *largeDim, record.Cosine)
-	job := &h.s.collections["c"].maintenance.job
+	job := &h.collection("c").maintenance.job
 	job.Lock() // Keep the maintainer from building graphs.
 	rng := rand.New(rand.NewPCG(1, 1))
 	start := time.Now()
@@ -125,7 +125,7 @@ func (b *harness) readIntoMemory(r *Reader) {
 // indexes the remaining rows. It is called with maintenance.job held.
 func (b *harness) buildAtOnce(name string, last bool) {
 	b.t.Helper()
-	c, k := b.s.collections[name], b.s.maintainer
+	c, k := b.collection(name), b.s.maintainer
 	for {
 		d, r := k.current(c)
 		p, later := k.plan(c, r)

@@ -91,17 +91,6 @@ func (k *maintainer) loop(signal <-chan struct{}, period time.Duration, round fu
 	}
 }
 
-// collections returns the current collections.
-func (k *maintainer) collections() []*collection {
-	k.s.mu.Lock()
-	defer k.s.mu.Unlock()
-	all := make([]*collection, 0, len(k.s.collections))
-	for _, c := range k.s.collections {
-		all = append(all, c)
-	}
-	return all
-}
-
 // current returns the data of a collection, and a reader at the newest offset.
 func (k *maintainer) current(c *collection) (*data, *Reader) {
 	k.s.mu.Lock()
@@ -128,10 +117,13 @@ func (k *maintainer) removeDirectory(d *directory) {
 	k.trash = append(k.trash, d)
 }
 
-// requestVacuum schedules a vacuum of the collection. The writer calls it.
-func (k *maintainer) requestVacuum(c *collection) {
-	c.maintenance.requestVacuum()
+// requestVacuum schedules a vacuum of the collection. It returns the sequence number of the request. The caller
+// must hold Store.mu.
+func (k *maintainer) requestVacuum(c *collection) (number uint64) {
+	number = c.maintenance.requestVacuum()
+	k.s.activate(c)
 	k.wake()
+	return number
 }
 
 // quickRound does all background work except graph builds: it removes dropped collections, divides the
@@ -141,7 +133,7 @@ func (k *maintainer) quickRound() (again bool) {
 	// rows that have been added to a graph, so their memory is returned too.
 	defer k.releaseGarbage(k.garbage.Load())
 	k.emptyTrash()
-	all := k.collections()
+	all := k.s.activeCollections()
 	k.shareMemory(all)
 	for _, c := range all {
 		if c.maintenance.dropped.Load() || k.ctx.Err() != nil {
@@ -149,6 +141,7 @@ func (k *maintainer) quickRound() (again bool) {
 		}
 		k.encode(c)
 		k.vacuumIfDue(c)
+		k.s.settle(c)
 	}
 	return false
 }

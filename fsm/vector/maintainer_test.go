@@ -83,7 +83,7 @@ func TestGraphsAreReused(t *testing.T) {
 func (b *harness) snapshotGraphs(name string) []graphFile {
 	b.s.mu.Lock()
 	defer b.s.mu.Unlock()
-	c := b.s.collections[name]
+	c := b.collection(name)
 	m, err := c.directory.manifest(c.data.Load().file.header)
 	if err != nil {
 		return nil
@@ -172,7 +172,7 @@ func testVacuumDuringWrites(t *testing.T, dir string) {
 
 // fewerVacuums reports whether fewer than n vacuums are done.
 func fewerVacuums(b *harness, n uint64) bool {
-	u := &b.s.collections["c"].maintenance
+	u := &b.collection("c").maintenance
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.done < n
@@ -255,8 +255,8 @@ func TestGraphsAreSavedWhenGrown(t *testing.T) {
 	b := newHarness(t, cfg)
 	b.create("c", 8, record.Cosine)
 	saved := func() string {
-		d := b.s.collections["c"].data.Load()
-		job := &b.s.collections["c"].maintenance.job
+		d := b.collection("c").data.Load()
+		job := &b.collection("c").maintenance.job
 		job.Lock()
 		defer job.Unlock()
 		if len(d.graphs) == 0 {

@@ -21,7 +21,7 @@ func TestRebuildAndMemory(t *testing.T) {
 			cfg := Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1, OnVacuum: func() { vacuumed() }}
 			b, all := newHarness(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
 			nodes := func() (n int) {
-				_, r := b.s.maintainer.current(b.s.collections["c"])
+				_, r := b.s.maintainer.current(b.collection("c"))
 				for _, g := range r.index.graphs {
 					n += g.Len()
 				}

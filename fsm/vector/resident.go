@@ -24,7 +24,7 @@ func (s *Store) Evict() error {
 	s.resident.Store(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, c := range s.collections {
+	for c := range s.active {
 		r := c.reader(c.stats.newest, 0)
 		r.file.residentBytes.Store(0)
 		for _, chunk := range r.chunks {
@@ -42,19 +42,6 @@ func (s *Store) Evict() error {
 func (r *Reader) evictable(c *chunk) bool {
 	encoded := c.full(r.index.covered) || c.codes.Load() != nil
 	return encoded && c.extents != nil && c.vectors.Load() != nil
-}
-
-// Resident returns the size of the vectors in memory that could be evicted.
-func (s *Store) Resident() (size int64) {
-	for _, c := range s.maintainer.collections() {
-		_, r := s.maintainer.current(c)
-		for _, chunk := range r.chunks {
-			if chunk.extents != nil && chunk.vectors.Load() != nil {
-				size += r.vectorBytes(uint32(len(chunk.points)))
-			}
-		}
-	}
-	return size
 }
 
 // vectorBytes returns the memory needed for the vectors of the given number of rows.
@@ -87,8 +74,8 @@ func (k *maintainer) releaseGarbage(bytes int64) {
 	}
 }
 
-// shareMemory divides the budget for resident vectors equally among the collections. Whatever a small
-// collection does not need goes to the larger collections.
+// shareMemory divides the budget for resident vectors equally among the active collections. Whatever a
+// small collection does not need goes to the larger collections. Settled collections keep the vectors that they have.
 func (k *maintainer) shareMemory(all []*collection) {
 	k.s.mu.Lock()
 	defer k.s.mu.Unlock()
@@ -97,7 +84,7 @@ func (k *maintainer) shareMemory(all []*collection) {
 		return t.vectorBytes(t.rows)
 	}
 	slices.SortFunc(all, func(a, b *collection) int { return cmp.Compare(size(a), size(b)) })
-	left := k.s.resident.Load()
+	left := max(k.s.resident.Load()-k.s.settled.resident, 0)
 	for i, c := range all {
 		part := left / int64(len(all)-i)
 		c.data.Load().file.residentBytes.Store(part)

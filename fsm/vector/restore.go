@@ -263,7 +263,7 @@ func (x *Restore) Local() (all bool) {
 			continue
 		}
 		err := errors.New("the store is in memory or already has collections")
-		if rc.c.path != "" && len(x.s.collections) == 0 {
+		if rc.c.path != "" && x.s.collections.Len() == 0 {
 			err = x.loadLocal(rc)
 		}
 		if err != nil {

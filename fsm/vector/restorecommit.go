@@ -3,7 +3,6 @@ package vector
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"strings"
 
@@ -16,7 +15,7 @@ func (x *Restore) Commit() error {
 	s := x.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, c := range s.collections {
+	for _, c := range s.collections.Scan {
 		c.maintenance.drop()
 		if err := c.data.Load().file.close(); err != nil {
 			return fmt.Errorf("vector: restore: %w", err)
@@ -27,22 +26,16 @@ func (x *Restore) Commit() error {
 			return fmt.Errorf("vector: restore: %w", err)
 		}
 	}
-	collections := make(map[string]*collection, len(x.collections))
-	s.deferred = map[string]*restored{}
+	s.clearCollections()
+	s.deferred, s.expiring = map[string]*restored{}, newExpiring()
 	for _, rc := range x.collections {
 		if rc.deferred {
 			s.deferred[rc.c.name] = rc
 			continue
 		}
 		rc.c.data.Store(rc.data)
-		collections[rc.c.name] = rc.c
+		s.addCollection(rc.c)
 	}
-	s.expiring = newExpiring()
-	for _, c := range collections {
-		s.scheduleExpiry(c)
-	}
-	clear(s.collections)
-	maps.Copy(s.collections, collections)
 	s.maintainer.wake()
 	return nil
 }
@@ -62,7 +55,7 @@ func (x *Restore) move() error {
 			continue
 		}
 		d := &directory{path: x.s.dirOf(e.Name())}
-		if c := x.s.collections[e.Name()]; c != nil {
+		if c, ok := x.s.collections.Get(e.Name()); ok {
 			// Use the collection's own directory object, because the maintainer or a snapshot may still be
 			// using it.
 			d = c.directory

@@ -107,7 +107,7 @@ func compareStores(t *testing.T, got, want *harness) {
 		t.Fatalf("the stores differ at offsets %d and %d", got.offset, want.offset)
 	}
 	for _, name := range []string{"a", "b"} {
-		g, w := got.s.collections[name].data.Load(), want.s.collections[name].data.Load()
+		g, w := got.collection(name).data.Load(), want.collection(name).data.Load()
 		if g.rows != w.rows || g.maxNorm != w.maxNorm || !slices.Equal(g.float64Only, w.float64Only) || len(g.changed) != 0 {
 			t.Fatalf("%s: %d rows, float64Only %v, want %d, %v", name, g.rows, g.float64Only, w.rows, w.float64Only)
 		}

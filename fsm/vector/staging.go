@@ -26,8 +26,7 @@ func (s *Store) latest(name []byte) (*collection, bool) {
 	if len(s.deferred) > 0 {
 		s.load(string(name))
 	}
-	c, ok := s.collections[string(name)]
-	return c, ok
+	return s.collections.Get(string(name))
 }
 
 // Flush writes the staged changes to the files. It must be called before Commit, and may run concurrently
@@ -53,16 +52,18 @@ func (s *Store) Commit() {
 		s.scheduleExpiry(c)
 		c.stats = c.stagedStats
 		c.maintenance.setWritten()
+		s.activate(c)
 	}
 	for name, c := range s.staged {
 		if c == nil {
-			delete(s.collections, name)
+			s.collections.Delete(name)
 		} else {
-			s.collections[name] = c
+			s.collections.Set(name, c)
 		}
 	}
 	for _, c := range s.dropped {
 		s.unscheduleExpiry(c)
+		s.forget(c)
 		s.maintainer.drop(c)
 	}
 	if len(s.touched) > 0 {

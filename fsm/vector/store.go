@@ -3,11 +3,9 @@ package vector
 import (
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,7 +72,11 @@ type Store struct {
 
 	// collections holds the committed collections. It changes only while both mu and the caller's write
 	// lock are held, so either lock is sufficient to read it.
-	collections map[string]*collection
+	collections tree.Map[*collection]
+	// active holds the collections that the maintainer visits, and settled is the memory of all others. Both are
+	// guarded by mu. See active.go.
+	active  map[*collection]struct{}
+	settled usage
 
 	// staged holds the collections that the current log entry has created. A nil value marks a dropped
 	// collection.
@@ -135,7 +137,8 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, log: cfg.Logger,
-		collections: map[string]*collection{}, staged: map[string]*collection{}, expiring: newExpiring(),
+		collections: tree.NewMap[*collection](), active: map[*collection]struct{}{},
+		staged: map[string]*collection{}, expiring: newExpiring(),
 	}
 	s.files.limit = cfg.OpenFiles
 	s.resident.Store(cfg.Resident)
@@ -174,19 +177,32 @@ func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var first error
-	for _, c := range s.collections {
+	for _, c := range s.collections.Scan {
 		if err := c.data.Load().file.close(); err != nil && first == nil {
 			first = fmt.Errorf("vector: close: %w", err)
 		}
 	}
-	clear(s.collections)
+	s.clearCollections()
 	return first
+}
+
+// clearCollections leaves the store without committed collections. The caller must hold s.mu.
+func (s *Store) clearCollections() {
+	s.collections, s.settled = tree.NewMap[*collection](), usage{}
+	clear(s.active)
+}
+
+// addCollection adds c to the committed collections. The caller must hold s.mu and lock out readers.
+func (s *Store) addCollection(c *collection) {
+	s.collections.Set(c.name, c)
+	s.activate(c)
+	s.scheduleExpiry(c)
 }
 
 // Reader returns a view of the named collection. offset must be the store's current offset. The parameter now is
 // the store's time, and the view hides the points that have expired by that time.
 func (s *Store) Reader(name string, offset uint64, now int64) (*Reader, bool) {
-	c, ok := s.collections[name]
+	c, ok := s.collections.Get(name)
 	if !ok {
 		return nil, false
 	}
@@ -197,7 +213,7 @@ func (s *Store) Reader(name string, offset uint64, now int64) (*Reader, bool) {
 // collection and the point exist. The parameter now is the store's time, and a point that has expired by that
 // time is not found. Call Point.Load before using the vector.
 func (s *Store) Get(name, id string, now int64) (p Point, collection, found bool) {
-	c, ok := s.collections[name]
+	c, ok := s.collections.Get(name)
 	if !ok {
 		return Point{}, false, false
 	}
@@ -211,9 +227,9 @@ func (s *Store) Get(name, id string, now int64) (p Point, collection, found bool
 
 // Readers returns a Reader for each collection, sorted by name. offset and now are as in Store.Reader.
 func (s *Store) Readers(offset uint64, now int64) []*Reader {
-	readers := make([]*Reader, 0, len(s.collections))
-	for _, name := range slices.Sorted(maps.Keys(s.collections)) {
-		readers = append(readers, s.collections[name].reader(offset, now))
+	readers := make([]*Reader, 0, s.collections.Len())
+	for _, c := range s.collections.Scan {
+		readers = append(readers, c.reader(offset, now))
 	}
 	return readers
 }

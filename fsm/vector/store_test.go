@@ -108,6 +108,11 @@ func (b *harness) reader(name string) *Reader {
 	return r
 }
 
+func (b *harness) collection(name string) *collection {
+	c, _ := b.s.collections.Get(name)
+	return c
+}
+
 func (b *harness) info(name string) Info {
 	b.t.Helper()
 	return b.reader(name).Info()
@@ -191,10 +196,10 @@ func (b *harness) build(name string) {
 	b.t.Helper()
 	for again := true; again; {
 		var err error
-		if again, err = b.s.maintainer.buildNext(b.s.collections[name]); err != nil {
+		if again, err = b.s.maintainer.buildNext(b.collection(name)); err != nil {
 			b.t.Fatal(err)
 		}
-		c := b.s.collections[name]
+		c := b.collection(name)
 		c.maintenance.job.Lock()
 		_, r := b.s.maintainer.current(c)
 		_, later := b.s.maintainer.plan(c, r)
@@ -315,7 +320,7 @@ func TestStagedChangesAreVisible(t *testing.T) {
 		b.s.Delete(c, &record.VectorDelete{Collection: name, ID: id})
 		b.s.Put(c, &record.VectorPut{Collection: name, ID: id, Vector: two})
 		b.update(c, &record.VectorUpdate{Collection: name, ID: id}) // an empty update
-		if _, ok := b.s.collections["c"]; ok {
+		if _, ok := b.s.collections.Get("c"); ok {
 			t.Error("it can be seen before it is committed")
 		}
 	})

@@ -75,13 +75,58 @@ func (r *Reader) rowMemory() int64 {
 // chunkVectorBytes returns the memory that the vectors of a chunk take while they are not evicted.
 func (r *Reader) chunkVectorBytes(c *chunk) int64 { return alloc.Size(4 * len(c.points) * r.stride) }
 
-// OffHeapBytes returns the memory of the graphs that is outside the Go heap.
-func (s *Store) OffHeapBytes() uint64 {
-	var size int64
-	for _, c := range s.maintainer.collections() {
-		for _, g := range c.data.Load().index.Load().graphs {
-			size += g.OffHeapBytes()
+// usage holds the memory of one or more collections, in bytes.
+type usage struct {
+	memory    int64 // see Store.Memory
+	footprint int64 // see Store.Footprint
+	offHeap   int64 // see Store.OffHeapBytes
+	resident  int64 // see Store.Resident
+}
+
+func (u *usage) add(v usage) {
+	u.memory += v.memory
+	u.footprint += v.footprint
+	u.offHeap += v.offHeap
+	u.resident += v.resident
+}
+
+func (u *usage) subtract(v usage) { u.add(usage{-v.memory, -v.footprint, -v.offHeap, -v.resident}) }
+
+// usage measures the committed data of c. The caller must hold Store.mu.
+func (c *collection) usage() usage {
+	r := c.reader(c.stats.newest, 0)
+	u := usage{memory: r.Memory(), footprint: r.Footprint()}
+	for _, g := range c.data.Load().index.Load().graphs {
+		u.offHeap += g.OffHeapBytes()
+	}
+	for _, chunk := range r.chunks {
+		if chunk.extents != nil && chunk.vectors.Load() != nil {
+			u.resident += r.vectorBytes(uint32(len(chunk.points)))
 		}
 	}
-	return uint64(size)
+	return u
 }
+
+// usage measures all collections.
+func (s *Store) usage() usage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	total := s.settled
+	for c := range s.active {
+		total.add(c.usage())
+	}
+	return total
+}
+
+// Memory returns the sum of Reader.Memory over all collections. It waits for the writer, so the caller must not
+// hold the lock for readers.
+func (s *Store) Memory() int64 { return s.usage().memory }
+
+// Footprint is like Memory, for Reader.Footprint.
+func (s *Store) Footprint() int64 { return s.usage().footprint }
+
+// OffHeapBytes returns the memory of the graphs that is outside the Go heap.
+func (s *Store) OffHeapBytes() uint64 { return uint64(s.usage().offHeap) }
+
+// Resident returns the size of the vectors in memory that could be evicted.
+func (s *Store) Resident() int64 { return s.usage().resident }

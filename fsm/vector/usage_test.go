@@ -66,7 +66,7 @@ func TestUnindexedReachesZero(t *testing.T) {
 
 	// Continuous writes delay a build only up to maxPostpone.
 	b.put("c", points(rnd, 400, 1, 8)...)
-	u := &b.s.collections["c"].maintenance
+	u := &b.collection("c").maintenance
 	u.written.Store(time.Now().Add(time.Hour).UnixNano())
 	b.eventually("the build is overdue", func() bool {
 		u.job.Lock()

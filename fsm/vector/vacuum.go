@@ -32,12 +32,14 @@ const (
 // Vacuum vacuums a collection without going through the Raft log, for offline use. It returns the number of
 // bytes by which the file shrank.
 func (s *Store) Vacuum(ctx context.Context, name string) (reclaimed int64, err error) {
-	c, err := s.find(name)
-	if err != nil {
-		return 0, err
+	s.mu.Lock()
+	c, ok := s.collections.Get(name)
+	if !ok {
+		s.mu.Unlock()
+		return 0, collectionNotFound()
 	}
-	number := c.maintenance.requestVacuum()
-	s.maintainer.wake()
+	number := s.maintainer.requestVacuum(c)
+	s.mu.Unlock()
 	return c.maintenance.wait(ctx, number)
 }
 
@@ -54,7 +56,7 @@ func (s *Store) AwaitVacuum(ctx context.Context, name string) (reclaimed int64, 
 func (s *Store) find(name string) (*collection, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, ok := s.collections[name]
+	c, ok := s.collections.Get(name)
 	if !ok {
 		return nil, collectionNotFound()
 	}

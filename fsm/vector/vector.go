@@ -24,6 +24,7 @@
 //	fusion.go                                       hybrid search by vector and text
 //	find.go                                         pages of points by filter, in the order of their ids
 //	maintainer.go, maintenance.go, workers.go       background work
+//	active.go                                       which collections background work visits
 //	build.go, rebuild.go, save.go, vacuum.go        building, rebuilding and saving graphs; vacuum
 //	file.go, manifest.go, directory.go              vectors.bin, manifest.json and their directory
 //	openfiles.go                                    the limit of open files

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm"
-	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -62,14 +61,7 @@ func (s memorySources) keys() (bytes int64) {
 	return bytes
 }
 
-func (s memorySources) vectors() (bytes int64) {
-	var readers []*vector.Reader
-	s.store.View(func(v *fsm.View) { readers = v.Vectors.Readers(v.Offset, v.Time) })
-	for _, r := range readers {
-		bytes += r.Memory()
-	}
-	return bytes
-}
+func (s memorySources) vectors() int64 { return s.store.Vectors().Memory() }
 
 func (s memorySources) tombstones() (bytes int64) {
 	s.store.View(func(v *fsm.View) { bytes = v.State.Size().Deleted })

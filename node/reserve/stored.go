@@ -2,7 +2,6 @@ package reserve
 
 import (
 	"github.com/kissvdb/kissvdb/fsm"
-	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
@@ -43,16 +42,10 @@ func (r *Reserves) stored(scanned host.Stored) host.Stored {
 	return stored
 }
 
-// scan counts the part of the data that takes a pass over all collections.
+// scan counts the part of the data that takes a pass over collections.
 func (s memorySources) scan() (stored host.Stored) {
-	var readers []*vector.Reader
-	s.store.View(func(v *fsm.View) {
-		stored.Data, _ = v.Docs.Memory()
-		readers = v.Vectors.Readers(v.Offset, v.Time)
-	})
-	for _, r := range readers {
-		stored.Data += r.Footprint()
-	}
+	s.store.View(func(v *fsm.View) { stored.Data, _ = v.Docs.Memory() })
+	stored.Data += s.store.Vectors().Footprint()
 	stored.Outside = int64(s.store.Vectors().OffHeapBytes())
 	return stored
 }
