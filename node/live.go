@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -54,7 +55,10 @@ func (n *Node) LiveSnapshot(
 		s.Offset, s.now = v.Offset, v.Time
 		collection := f.Collection()
 		if collection == "" {
-			s.items, s.vectors = v.State.Copy(), v.Vectors.Readers(v.Offset, v.Time)
+			s.items = v.State.Copy()
+			if selectsVectors(f) {
+				s.vectors = v.Vectors.Readers(v.Offset, v.Time)
+			}
 			return
 		}
 		s.docs = v.Docs.Reader(collection, v.Offset, v.Time).Within(f.Scope())
@@ -64,6 +68,16 @@ func (n *Node) LiveSnapshot(
 		}
 	})
 	return s, err
+}
+
+// selectsVectors reports whether a snapshot for f can contain vector collections or points.
+func selectsVectors(f *event.Filter) bool {
+	if _, onlyKeys := f.KeyPrefix(); onlyKeys || !f.HasItems() {
+		return false
+	}
+	return slices.ContainsFunc([]record.EventType{
+		record.VectorCollectionCreated, record.VectorUpserted, record.VectorUpdated, record.VectorAdded,
+	}, f.HasType)
 }
 
 // CheckWork returns an error if evaluating the filter on some document exceeds the work limit, which would
