@@ -31,7 +31,7 @@ var floorPlan = map[string][]string{
 	"api/coding":            {"api/wire", "internal/fault"},
 	"api/hrana":             {"fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "node"},
 	"api/httpd":             {"internal/fault"},
-	"api/metrics":           {"node"},
+	"api/metrics":           {"fsm/vector", "node"},
 	"api/wire":              {"fsm/filter", "fsm/record", "internal/fault"},
 
 	"cmd/kissvdb": {

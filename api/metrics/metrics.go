@@ -87,7 +87,7 @@ func New(n *node.Node, version string, certificates map[string]func() time.Time)
 			ConstLabels: prometheus.Labels{"use": use}}, func() float64 { return float64(expiry().Unix()) }))
 	}
 	registry.MustRegister(queueCollector{n.Queues})
-	m.Handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+	m.Handler = promhttp.HandlerFor(withCollections(registry, n.Vectors.Infos), promhttp.HandlerOpts{})
 	return m
 }
 

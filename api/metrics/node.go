@@ -23,7 +23,6 @@ func (nodeCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 	c.collectStores(out)
-	c.collectVectors(out)
 	c.collectLog(out)
 	c.collectHealth(out)
 	c.collectCaches(out)
@@ -167,35 +166,6 @@ func (c nodeCollector) collectCluster(out samples) {
 			out.gauge("kissvdb_member_applied_offset", float64(m.AppliedOffset),
 				"Newest offset that a reachable member has applied.", "member", m.ID)
 		}
-	}
-}
-
-func (c nodeCollector) collectVectors(out samples) {
-	infos := c.node.Vectors.Infos()
-	for i := range infos {
-		info := &infos[i]
-		out.gauge("kissvdb_vector_live", float64(info.Live),
-			"Number of points in the collection.", "collection", info.Name)
-		out.gauge("kissvdb_vector_deleted", float64(info.Deleted),
-			"Number of points replaced or deleted since the collection was last vacuumed on this node.",
-			"collection", info.Name)
-		out.gauge("kissvdb_vector_unindexed", float64(info.Unindexed),
-			"Number of points in the collection that are waiting for a graph on this node.", "collection", info.Name)
-		out.gauge("kissvdb_vector_scanned", float64(info.Scanned),
-			"Number of points in the collection for which no graph is planned on this node.", "collection", info.Name)
-		out.gauge("kissvdb_vector_segments", float64(info.Segments),
-			"Number of segments in the collection: one per graph, and one for the points without a graph.",
-			"collection", info.Name)
-		out.gauge("kissvdb_vector_file_bytes", float64(info.FileBytes),
-			"Size of the collection's file.", "collection", info.Name)
-		out.gauge("kissvdb_vector_index_bytes", float64(info.IndexBytes),
-			"Size of the collection's graphs.", "collection", info.Name)
-		out.gauge("kissvdb_vector_memory_bytes", float64(info.Memory),
-			"Approximate memory used by the collection.", "collection", info.Name)
-		out.counter("kissvdb_vector_builds_total", float64(info.Builds),
-			"Number of graphs built for the collection since this node started.", "collection", info.Name)
-		out.counter("kissvdb_vector_build_seconds_total", info.BuildSeconds,
-			"Total time spent building graphs for the collection.", "collection", info.Name)
 	}
 }
 
