@@ -16,7 +16,11 @@ import (
 const (
 	snapshotFormat        = 1
 	snapshotVersionOfRaft = 1
-	maxSnapshotMeta       = 16 << 20
+
+	// The metadata of a snapshot may take baseMetaBytes, and fileMetaBytes for each file in its directory. The
+	// longest description of a file has less than half of fileMetaBytes.
+	baseMetaBytes = 16 << 20
+	fileMetaBytes = 256
 )
 
 var errSnapshotDamaged = fmt.Errorf("snapshot is %w", ErrDamaged)
@@ -91,12 +95,8 @@ func (m snapshotMeta) write(dir string) error {
 func readSnapshotMeta(dir, id string) (snapshotMeta, error) {
 	var m snapshotMeta
 	path := filepath.Join(dir, id, snapshotMetaFile)
-	info, err := os.Stat(path)
-	if err != nil {
+	if err := checkMetaSize(path); err != nil {
 		return m, err
-	}
-	if info.Size() > maxSnapshotMeta {
-		return m, fmt.Errorf("%w: the metadata is too large (%d bytes)", errSnapshotDamaged, info.Size())
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -118,6 +118,24 @@ func readSnapshotMeta(dir, id string) (snapshotMeta, error) {
 		}
 	}
 	return m, nil
+}
+
+// checkMetaSize returns an error if the metadata at path is longer than the files beside it can explain. It keeps a
+// damaged length from exhausting the memory.
+func checkMetaSize(path string) error {
+	info, err := os.Stat(path)
+	if err != nil || info.Size() <= baseMetaBytes {
+		return err
+	}
+	files, err := os.ReadDir(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	if info.Size() > baseMetaBytes+fileMetaBytes*int64(len(files)) {
+		return fmt.Errorf("%w: the metadata is too large (%d bytes for %d files)",
+			errSnapshotDamaged, info.Size(), len(files))
+	}
+	return nil
 }
 
 func decodeSnapshotMeta(b []byte) (snapshotMeta, error) {

@@ -160,7 +160,7 @@ func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written
 // file.
 type knownParts struct {
 	ids   []string
-	parts []knownPart
+	parts map[uint64][]knownPart // by inode number, which is 0 on platforms that do not report it
 }
 
 // knownPart is a file that is attached to an older snapshot. A new snapshot that attaches the same file reuses the
@@ -175,7 +175,7 @@ type knownPart struct {
 
 // knownParts returns the attached files of all intact snapshots, and pins those snapshots.
 func (s *Snapshots) knownParts() *knownParts {
-	k := &knownParts{}
+	k := &knownParts{parts: map[uint64][]knownPart{}}
 	metas, err := s.intact()
 	if err != nil {
 		return k // Without known checksums, every attached file is simply read in full.
@@ -185,7 +185,8 @@ func (s *Snapshots) knownParts() *knownParts {
 		k.ids = append(k.ids, m.ID)
 		for _, f := range m.Files[1:] {
 			if info, err := os.Lstat(filepath.Join(s.dir, m.ID, f.Name)); err == nil {
-				k.parts = append(k.parts, knownPart{info: info, id: f.ID, size: f.Size, sum: f.Sum})
+				_, inode := durable.Allocated(info)
+				k.parts[inode] = append(k.parts[inode], knownPart{info: info, id: f.ID, size: f.Size, sum: f.Sum})
 			}
 		}
 	}
@@ -195,7 +196,8 @@ func (s *Snapshots) knownParts() *knownParts {
 // find looks for the file that info describes among the older snapshots. It returns the part that covers the most
 // bytes of that file without exceeding size, or the zero knownPart if there is no such part.
 func (k *knownParts) find(info os.FileInfo, size int64) (best knownPart) {
-	for _, p := range k.parts {
+	_, inode := durable.Allocated(info)
+	for _, p := range k.parts[inode] {
 		if p.size <= size && p.size >= best.size && os.SameFile(p.info, info) {
 			best = p
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -215,5 +216,21 @@ func failLinks(reason error) failpoint.Hook {
 			return &os.LinkError{Op: "link", Err: reason}
 		}
 		return nil
+	}
+}
+
+// TestKnownPartsAreIndexed checks that attaching a file does not compare it with the unrelated files of older
+// snapshots.
+func TestKnownPartsAreIndexed(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("this platform reports no inode numbers")
+	}
+	s, dir := openTestSnapshots(t, t.TempDir()), t.TempDir()
+	files := []string{writeFile(t, dir, "a", "1"), writeFile(t, dir, "b", "2"), writeFile(t, dir, "c", "3")}
+	takeSnapshot(t, s, 1, 1, "d", files...)
+	takeSnapshot(t, s, 2, 1, "d", files...)
+	known := s.knownParts()
+	if len(known.parts) != len(files) {
+		t.Errorf("the parts of %d files are in %d groups", len(files), len(known.parts))
 	}
 }
