@@ -170,9 +170,13 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 	return err
 }
 
+// maxListedFiles is how many stored files a request for changes lists, so that it stays below the default of
+// MAX_BODY_BYTES. The node sends the other files in full, and the repository still stores them only once.
+const maxListedFiles = 100_000
+
 // fetchChanges starts downloading a backup, omitting the data that the repository has already stored.
 func fetchChanges(ctx context.Context, from *client.Client, stored archive.Stored) (*archive.Backup, error) {
-	body, err := json.Marshal(map[string]archive.Stored{"files": stored})
+	body, err := json.Marshal(map[string]archive.Stored{"files": stored.Largest(maxListedFiles)})
 	if err != nil {
 		return nil, err
 	}

@@ -84,8 +84,8 @@ type addition struct {
 	// starts or ends at that boundary. A new chunk with the same boundary probably resembles that chunk, and can
 	// be compressed against it.
 	starts, ends map[uint64]string
-	files        []oldFile       // the files of the previous backup
-	lost         map[string]bool // ids of the previous backup's missing or damaged chunks
+	files        map[string]oldFile // the files of the previous backup, by ID
+	lost         map[string]bool    // ids of the previous backup's missing or damaged chunks
 
 	mu     sync.Mutex // guards the fields below
 	known  inventory

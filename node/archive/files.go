@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -30,23 +31,32 @@ type StoredFile struct {
 // Stored lists the files that a repository already holds. The next backup may omit their stored content.
 type Stored []StoredFile
 
-// From returns how many leading bytes of a file the next backup can omit because they are already stored. id,
-// size and sum are the file's id, current size and CRC-32C.
-func (s Stored) From(id string, size int64, sum uint32) int64 {
-	i := s.find(id)
-	switch {
-	case i < 0:
-		return 0
-	case s[i].Size == size && s[i].Sum == sum:
-		return size
-	case s[i].Size < size:
-		return s[i].Last
+// Omitted returns a function that tells how many leading bytes of a file the next backup can omit because they are
+// already stored. id, size and sum are the file's id, current size and CRC-32C.
+func (s Stored) Omitted() func(id string, size int64, sum uint32) int64 {
+	byID := make(map[string]*StoredFile, len(s))
+	for i := range s {
+		byID[s[i].ID] = &s[i]
 	}
-	return 0
+	return func(id string, size int64, sum uint32) int64 {
+		switch f := byID[id]; {
+		case f == nil || id == "":
+			return 0
+		case f.Size == size && f.Sum == sum:
+			return size
+		case f.Size < size:
+			return f.Last
+		}
+		return 0
+	}
 }
 
-func (s Stored) find(id string) int {
-	return slices.IndexFunc(s, func(f StoredFile) bool { return f.ID == id && id != "" })
+// Largest returns the n largest files of s, in any order.
+func (s Stored) Largest(n int) Stored {
+	if len(s) <= n {
+		return s
+	}
+	return slices.SortedFunc(slices.Values(s), func(a, b StoredFile) int { return cmp.Compare(b.Size, a.Size) })[:n]
 }
 
 // errPrefixChanged means that the beginning of a file differs from what the previous backup stored.
@@ -59,10 +69,10 @@ type oldFile struct {
 	boundaries []uint64
 }
 
-// oldFiles returns the files of the previous backup that a new backup can reuse. A file can be reused if it has
-// an ID and all its chunks still exist.
-func (a *addition) oldFiles(last *Entry) (files []oldFile) {
-	next := 0
+// oldFiles returns the files of the previous backup that a new backup can reuse, by ID. A file can be reused if it
+// has an ID and all its chunks still exist.
+func (a *addition) oldFiles(last *Entry) map[string]oldFile {
+	files, next := map[string]oldFile{}, 0
 	for _, f := range last.Files {
 		first := next
 		if next += f.Chunks; f.Chunks < 0 || next > len(last.Chunks) {
@@ -70,7 +80,7 @@ func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 		}
 		missing := func(sum string) bool { _, ok := a.known[a.id(sum)]; return !ok }
 		if chunks := last.Chunks[first:next]; f.ID != "" && !slices.ContainsFunc(chunks, missing) {
-			files = append(files, oldFile{f, chunks, last.Borders[first:next]})
+			files[f.ID] = oldFile{f, chunks, last.Borders[first:next]}
 		}
 	}
 	return files
@@ -92,11 +102,10 @@ func (l *chunkList) beginFile(f File, r io.Reader) (*newFile, error) {
 	if f.From == 0 {
 		return n, nil
 	}
-	i := slices.IndexFunc(l.files, func(old oldFile) bool { return old.ID == f.ID })
-	if i < 0 || f.From != l.files[i].Size && f.From != l.files[i].Last {
+	old, ok := l.files[f.ID]
+	if !ok || f.From != old.Size && f.From != old.Last {
 		return nil, fmt.Errorf("%d bytes of file %q were left out: %w", f.From, f.ID, errPrefixChanged)
 	}
-	old := l.files[i]
 	n.Chunks, n.Last, n.LastSum = old.Chunks, old.Last, old.LastSum
 	n.at, n.sum = old.Size, old.Sum
 	if f.From == old.Last {

@@ -44,7 +44,7 @@ func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 		var parts []io.Reader
 		for _, f := range n {
 			sum := crc32.Checksum(f.content, castagnoli)
-			from := stored.From(f.id, int64(len(f.content)), sum)
+			from := stored.Omitted()(f.id, int64(len(f.content)), sum)
 			b.Files = append(b.Files, File{ID: f.id, Size: int64(len(f.content)), Sum: sum, From: from})
 			parts = append(parts, bytes.NewReader(f.content[from:]))
 			read += len(f.content[from:])
@@ -120,4 +120,14 @@ func contentsOf(t *testing.T, from Target, offset int) []byte {
 		t.Fatal(err)
 	}
 	return content
+}
+
+func TestLargestStoredFiles(t *testing.T) {
+	stored := Stored{{File: File{ID: "a", Size: 1}}, {File: File{ID: "b", Size: 3}}, {File: File{ID: "c", Size: 2}}}
+	omitted := stored.Largest(2).Omitted()
+	for i, want := range []int64{0, 3, 2} {
+		if f := stored[i]; omitted(f.ID, f.Size, f.Sum) != want {
+			t.Errorf("a list of the two largest files omits %d bytes of %s, want %d", omitted(f.ID, f.Size, f.Sum), f.ID, want)
+		}
+	}
 }

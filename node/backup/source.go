@@ -41,7 +41,8 @@ type Log interface {
 
 // storedBytes returns a function that reports how many leading bytes of a file are stored.
 func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
-	return func(f replication.BackupFile) int64 { return stored.From(f.ID, f.Size, f.Sum) }
+	omitted := stored.Omitted()
+	return func(f replication.BackupFile) int64 { return omitted(f.ID, f.Size, f.Sum) }
 }
 
 // format returns the value of archive.Info.Format. A log without stamps is assumed to belong to a new cluster, whose
