@@ -33,6 +33,7 @@
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go               queries, concurrent with writes
+//	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	readercache.go, memory.go                    the memory of read connections, and of the writer
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
@@ -92,18 +93,20 @@
 //  15. Temporary files are opened through the VFS without a name (scratch.go; TestWithoutTempDir).
 //  16. The stack pointer of an idle engine can be moved. An engine without stack or heap panics, and its files can
 //     be closed without calling it (stack.go, conn.abandon; TestNested, TestOutOfMemory).
+//  17. PRAGMA schema_version starts a read transaction without the schema, and the transaction outlasts a reload
+//     of the schema (readtransaction.go; TestBeginReadsNoSchema, TestSchemaOfTheReadTransaction).
 //
 // These properties only serve to measure costs. They decide results only in records before
 // record.FormatScheduled:
 //
-//  17. The engine's function table has the C names of its functions (meter.go, hiddenwork.go; TestEngineNames).
-//  18. Values, function contexts and step counters are at fixed offsets (work.go; TestEngineOffsets). So are the
+//  18. The engine's function table has the C names of its functions (meter.go, hiddenwork.go; TestEngineNames).
+//  19. Values, function contexts and step counters are at fixed offsets (work.go; TestEngineOffsets). So are the
 //     first page of the database (TestGrowthWithFreePages), the registers of a statement, the pager and the
 //     settings of FTS5 (hiddenwork.go; TestSearchesAreSlow), and the size of the cache (readercache.go;
 //     TestReaderCache).
-//  19. The driver asks a context for its error once in 1,000 steps, and once for each row (limits.go; TestBudget,
+//  20. The driver asks a context for its error once in 1,000 steps, and once for each row (limits.go; TestBudget,
 //     TestStepsEqual).
-//  20. The authorizer can stop the compiler (authorize.go; TestRehearsalStopsTheCompiler).
+//  21. The authorizer can stop the compiler (authorize.go; TestRehearsalStopsTheCompiler).
 //
 // # Updating SQLite
 //

@@ -63,7 +63,7 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 		return z, nil
 	}
 	var err error
-	if z.view, err = s.view(); err != nil {
+	if z.view, err = s.view(!files); err != nil {
 		return nil, s.fatal(err)
 	}
 	if !files || s.location.path == "" {

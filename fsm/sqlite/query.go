@@ -40,6 +40,9 @@ func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error
 // Query runs a read-only statement and returns its rows. It has the same limits as a write,
 // and is canceled with ctx. A refusal is a *fault.Error; other errors are local failures.
 func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
+	if err := r.loadSchema(); err != nil {
+		return res, err
+	}
 	left, tooLarge := queryBudget(ctx), errResultTooLarge
 	if q.Large {
 		left.rows, left.bytes, left.perValue = maxLargeBytes, maxLargeBytes, largeValueBytes

@@ -63,6 +63,10 @@ type Reader struct {
 	// its transaction.
 	borrowed bool
 	hold     *sqlite3.Stmt // a started query, which keeps the read transaction open
+	// schemaChanges is the value of readers.schemaChanges when the read transaction began.
+	schemaChanges uint64
+	// schemaDue is true from Begin until loadSchema has succeeded.
+	schemaDue bool
 }
 
 // Reader returns a connection for a query. It blocks while too many queries are running.
@@ -85,16 +89,24 @@ func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 func (s *Store) Running() int { return len(s.readers.running) }
 
 // view returns a Reader of the current database for internal use. It must be called by the applying
-// goroutine, or while that goroutine is locked out.
-func (s *Store) view() (*Reader, error) {
+// goroutine, or while that goroutine is locked out. If compiles is set, the Reader is ready for statements.
+// Otherwise it only keeps the pages of this version, and does not load the schema.
+func (s *Store) view(compiles bool) (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
 		r := &Reader{readers: s.readers, internal: true}
 		err := r.connect()
 		if err == nil {
 			err = r.Begin(0)
 		}
+		if err == nil && compiles {
+			// The load cannot wait, because a larger connection could not return to this version later.
+			err = r.loadSchema()
+		}
 		if errors.Is(err, errLargeSchema) || err == nil && r.c.memory() > readerMemory/2 {
 			err = r.enlarge()
+		}
+		if err == nil && compiles {
+			err = r.loadSchema()
 		}
 		if err != nil {
 			r.Close()
@@ -157,65 +169,6 @@ func (r *Reader) connect() (err error) {
 	return explainOpen(err)
 }
 
-// sqlPinSnapshot is a query that holds a read transaction open from its first row until it is reset. It
-// always returns a row, because the schema contains at least the store's internal table.
-const sqlPinSnapshot = "SELECT 1 FROM sqlite_schema"
-
-// Begin starts a read transaction that lasts until Close. The caller holds the lock that excludes commits, so
-// the caller knows the event offset of the data that r sees. The parameter now is the time of day for
-// statements, in Unix ms.
-func (r *Reader) Begin(now int64) error {
-	if r.readers.replaced(r.generation) {
-		r.drop()
-		if err := r.connect(); err != nil {
-			return err
-		}
-	}
-	err := recovering(func() error { return r.begin(now) })
-	if isEnginePanic(err) {
-		r.drop()
-		return errLargeSchema
-	}
-	return err
-}
-
-// refreshSchema makes the connection read the schema again if a commit has changed it. SQLite itself does not
-// notice when another connection changes only the statistics.
-func (r *Reader) refreshSchema() error {
-	changes := r.readers.schemaChanges.Load()
-	if r.c.schemaChanges == changes {
-		return nil
-	}
-	r.c.schemaChanges = changes
-	r.c.clearCache()
-	return r.c.db.Exec(sqlReloadSchema)
-}
-
-func (r *Reader) begin(now int64) error {
-	if err := r.refreshSchema(); err != nil {
-		r.drop()
-		return err
-	}
-	hold, err := r.c.bind(sqlPinSnapshot, nil)
-	if err != nil {
-		return err
-	}
-	if !hold.Step() {
-		err := hold.Reset()
-		if err == nil {
-			err = errDiverged // The schema is empty, although it must at least contain the table of the replay log.
-		}
-		r.drop() // Discard the connection, because it might never try again to open a file after one failure.
-		return explainOpen(err)
-	}
-	if hold.Status(sqlite3.STMTSTATUS_REPREPARE, true) > 0 {
-		r.c.clearCache() // The schema has changed, so drop the cached statements, which would report their old columns.
-	}
-	r.hold = hold
-	r.c.host.now = now
-	return nil
-}
-
 // Close returns the connection to the pool.
 func (r *Reader) Close() {
 	if r.c != nil {
@@ -249,7 +202,7 @@ func (r *Reader) release() {
 // drop closes the connection, whatever state it is in.
 func (r *Reader) drop() {
 	c := r.c
-	r.c, r.hold = nil, nil
+	r.c, r.hold, r.schemaDue = nil, nil, false
 	if !r.borrowed {
 		_ = c.abandon() // Nothing is lost, because the connection only reads.
 	}
@@ -331,6 +284,9 @@ func openReader(loc location, memory int64) (*conn, error) {
 // Columns compiles sql, and returns the names and declared types of its result columns. It returns the same
 // errors as Query.
 func (r *Reader) Columns(sql string) (names, types []string, err error) {
+	if err := r.loadSchema(); err != nil {
+		return nil, nil, err
+	}
 	defer func() { err = r.explain(newBudget(), err) }()
 	defer guardEngine(&err)()
 	c := r.c

@@ -41,6 +41,9 @@ type Sink interface {
 // apply to each row separately. If the statement is refused, the error is a *fault.Error. Other errors come
 // from the Sink, or mean that this machine has failed.
 func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) error {
+	if err := r.loadSchema(); err != nil {
+		return err
+	}
 	select {
 	case r.readers.streams <- struct{}{}:
 		defer func() { <-r.readers.streams }()

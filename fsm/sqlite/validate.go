@@ -61,13 +61,16 @@ type validation struct {
 	allowed Allowed
 }
 
-// open sets v.r to a new Reader. If the parameter begin is true, open also starts a read transaction, which
+// open sets v.r to a new Reader. If the parameter begin is true, open also starts a read transaction and
 // loads the schema.
 func (v *validation) open(ctx context.Context, begin bool) (err error) {
 	if v.r, err = v.s.Reader(ctx); err != nil || !begin {
 		return err
 	}
-	return v.r.Begin(0)
+	if err := v.r.Begin(0); err != nil {
+		return err
+	}
+	return v.r.loadSchema()
 }
 
 func (v *validation) close() {
