@@ -14,10 +14,12 @@ const (
 	// a flood of moderately expensive requests stays in the queue, instead of all being worked on at the same time.
 	shortTime  = 20 * time.Millisecond
 	growthTime = time.Millisecond
-	// maxLong limits the number of long requests, and fewLong is the limit while many callers give up. Beyond the
-	// limit, requests keep their slots.
+	// longTime is the upper bound of that time. It also applies while many callers give up and there are already
+	// fewLong long requests.
+	longTime = 400 * time.Millisecond
+	fewLong  = 8
+	// maxLong limits the number of long requests. Beyond the limit, requests keep their slots.
 	maxLong = 40
-	fewLong = 8
 	// sweepInterval is how often the running requests are examined while other requests wait.
 	sweepInterval = 5 * time.Millisecond
 
@@ -58,7 +60,9 @@ type Turn struct {
 	grant *Grant
 	began time.Time
 	paced atomic.Bool // true once the request has given up its slot
-	// resumed is when the current quantum began. It is zero before the first quantum.
+	// The request has run for the time ran, and since the time resumed, without being charged. resumed is zero
+	// until Err notices that the request runs.
+	ran     time.Duration
 	resumed time.Time
 	long    bool // true while the request is counted in cores.long; guarded by cores.mu
 }
@@ -106,13 +110,13 @@ func (c *Cores) sweep() {
 		return
 	}
 	time.AfterFunc(sweepInterval, c.sweep)
-	limit := maxLong
-	if c.queue.Overloaded() {
-		limit = fewLong
-	}
-	for len(c.running) > 0 && c.long < limit {
+	for len(c.running) > 0 {
 		t := c.running[0]
-		if time.Since(t.began) < shortTime+time.Duration(c.long*c.long)*growthTime {
+		held := time.Since(t.began)
+		if held >= longTime {
+			c.queue.Excuse() // Waiting behind a long request is no reason for a refusal.
+		}
+		if c.long == maxLong || held < c.slotTime() {
 			return
 		}
 		t.vacate()
@@ -120,9 +124,14 @@ func (c *Cores) sweep() {
 		t.long = true
 		c.long++
 	}
-	if len(c.running) == c.slots && time.Since(c.running[c.slots-1].began) >= 2*MinWait {
-		c.queue.Excuse() // Long requests hold all slots.
+}
+
+// slotTime returns how long a request may keep its slot while other requests wait.
+func (c *Cores) slotTime() time.Duration {
+	if c.long >= fewLong && c.queue.Overloaded() {
+		return longTime
 	}
+	return min(shortTime+time.Duration(c.long*c.long)*growthTime, longTime)
 }
 
 // vacate removes t from the requests that hold a slot. The caller holds cores.mu.
@@ -135,13 +144,17 @@ func (t *Turn) vacate() {
 
 // End ends the turn. It may be called on a nil Turn, and more than once.
 //
-// A request that streams its result calls End before it first waits for its client, and keeps using t as its
-// context. It then shares the running time of the long requests.
+// A request that streams its result calls End each time before it waits for its client, and keeps using t as its
+// context. It then shares the running time of the long requests, to which its waits do not count.
 func (t *Turn) End() {
 	if t == nil {
 		return
 	}
 	c := t.cores
+	if !t.resumed.IsZero() {
+		t.ran += time.Since(t.resumed)
+		t.resumed = time.Time{}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -162,7 +175,7 @@ func (t *Turn) Err() error {
 	if t.resumed.IsZero() {
 		t.resumed = time.Now()
 	}
-	ran := time.Since(t.resumed)
+	ran := t.ran + time.Since(t.resumed)
 	if ran < quantum {
 		return nil
 	}
@@ -174,7 +187,7 @@ func (t *Turn) Err() error {
 		case <-t.Done():
 		}
 	}
-	t.resumed = time.Now()
+	t.ran, t.resumed = 0, time.Now()
 	return t.Context.Err()
 }
 

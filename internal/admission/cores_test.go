@@ -94,3 +94,47 @@ func TestOverloadOfSlowRequests(t *testing.T) {
 		})
 	}
 }
+
+func TestLongRequestsMakeWayWhileCallersGiveUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCores("a test", 3)
+		var wg sync.WaitGroup
+		for range fewLong + 6 {
+			wg.Go(func() { compute(t.Context(), c, 5*time.Second) })
+		}
+		for range 10 {
+			wg.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+				defer cancel()
+				compute(ctx, c, time.Second)
+			})
+		}
+		time.Sleep(50 * time.Millisecond)
+		asked := time.Now()
+		if !compute(t.Context(), c, time.Millisecond) || time.Since(asked) > time.Second {
+			t.Errorf("a short request has failed or has taken %v", time.Since(asked))
+		}
+		wg.Wait()
+	})
+}
+
+func TestWaitingForAClientIsNotCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCores("a test", 3)
+		began := time.Now()
+		var wg sync.WaitGroup
+		for range 12 {
+			wg.Go(func() {
+				turn, _ := c.Enter(t.Context())
+				for i := 0; i < 50 && turn.Err() == nil; i++ {
+					turn.End()
+					time.Sleep(20 * time.Millisecond)
+				}
+			})
+		}
+		wg.Wait()
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("streams that only wait for their clients for one second have taken %v", took)
+		}
+	})
+}

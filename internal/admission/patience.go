@@ -14,7 +14,7 @@ const (
 	minLosses = 1.5
 	// waiterShare is how many callers must have given up recently for each caller that still waits, before anybody
 	// is refused. It protects a long queue of patient callers when a few other callers leave at the same moment.
-	waiterShare = 1.0 / 8
+	waiterShare = 1.0 / 4
 	// memory is how long a queue keeps its changed order after many callers have given up. It then tries the order
 	// of arrival again, because the changed order itself makes the callers give up that it passes over.
 	memory = 5 * time.Second

@@ -158,6 +158,21 @@ func TestPatientCallersAreNotRefused(t *testing.T) {
 	})
 }
 
+func TestSmallBurstCausesNoRefusals(t *testing.T) {
+	simulate(t, func(t *testing.T, q *Queue, wg *sync.WaitGroup) {
+		var patient, burst tally
+		blocker := q.Take(testSlots)
+		patient.loop(wg, q, 1000, time.Nanosecond, forever)
+		burst.loop(wg, q, 200, time.Nanosecond, time.Second)
+		time.Sleep(1500 * time.Millisecond)
+		blocker.Release()
+		wg.Wait()
+		if patient.served != 1000 {
+			t.Errorf("%d of 1000 patient callers were served after %d others had left", patient.served, burst.left)
+		}
+	})
+}
+
 func TestPatientCallersDoNotStarve(t *testing.T) {
 	simulate(t, func(t *testing.T, q *Queue, wg *sync.WaitGroup) {
 		var burst tally
