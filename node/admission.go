@@ -27,9 +27,9 @@ const (
 	minWindowWrites   = 2
 	maxWindowWrites   = 1024
 	firstWindowWrites = 64
-	// windowBegins is the number of transactions that may wait in the log for the SQL write lock. It is fixed,
-	// because applying the begin of a transaction says nothing about how long the transaction holds the lock.
-	windowBegins = 16
+	// windowTransactions is the number of transactions that may wait in the log for the SQL write lock. It is
+	// fixed, because the request that takes the lock says nothing about how long its transaction holds the lock.
+	windowTransactions = 16
 
 	// smallWriteBytes is the size up to which a write of single items needs no admission.
 	smallWriteBytes = 16 << 10
@@ -90,9 +90,6 @@ func newWriteGate(resource string, window time.Duration) *writeGate {
 // weight returns the weight of p.
 func (g *writeGate) weight(p *proposal) int64 {
 	window := int64(g.window)
-	if beginsTransaction(p) {
-		return window / windowBegins
-	}
 	weight := max(g.average.Load(), window*int64(len(p.encoded))/windowBytes)
 	return min(max(weight, window/maxWindowWrites), window/minWindowWrites)
 }
@@ -104,30 +101,40 @@ func (g *writeGate) observe(took time.Duration) {
 	g.average.Store(average + (int64(min(took, g.window))-average)/smoothing)
 }
 
-// of returns the gate that p has to pass, or nil if p needs no admission. That is true of small writes of single
-// items, which include the renewals of locks and claims, and of all requests of an open SQL transaction.
-func (g *gates) of(p *proposal) *writeGate {
-	switch p.operations[0].(type) {
-	case *record.SQLStep:
-		return nil
+// sqlRole says how a request uses the SQL write lock, which decides its admission.
+type sqlRole int
+
+const (
+	// needsNoLock is the role of requests that need no admission, because they do not wait for the lock. They
+	// include all requests of the transaction that holds the lock, as well as commits and rollbacks.
+	needsNoLock sqlRole = iota
+	// takesLock is the role of a request with which a transaction takes the lock.
+	takesLock
+	// runsAlone is the role of SQL outside an open transaction.
+	runsAlone
+)
+
+// sqlRoleOf returns the role of p, which contains SQL. holder returns the id of the holder of the write lock.
+func sqlRoleOf(p *proposal, holder func() uint64) sqlRole {
+	switch op := p.operations[0].(type) {
 	case *record.SQLBegin:
-		if !beginsTransaction(p) {
-			return nil
+		if op.Mode == record.SQLImmediate {
+			return takesLock
 		}
+	case *record.SQLStep:
+		if op.Op == record.StepExec && op.Transaction != holder() {
+			return takesLock
+		}
+	default:
+		return runsAlone
 	}
-	switch {
-	case record.HasSQL(p.encoded):
-		return g.sql
-	case len(p.encoded) > smallWriteBytes || slices.ContainsFunc(p.operations, costsMoreThanItsSize):
-		return g.writes
-	}
-	return nil
+	return needsNoLock
 }
 
-// beginsTransaction reports whether p begins an SQL transaction that takes the write lock at once.
-func beginsTransaction(p *proposal) bool {
-	begin, ok := p.operations[0].(*record.SQLBegin)
-	return ok && begin.Mode == record.SQLImmediate
+// isExpensive reports whether p, which contains no SQL, needs admission. Small writes of single items do not, and
+// they include the renewals of locks and claims.
+func isExpensive(p *proposal) bool {
+	return len(p.encoded) > smallWriteBytes || slices.ContainsFunc(p.operations, costsMoreThanItsSize)
 }
 
 // costsMoreThanItsSize reports whether op may examine many items, or rewrite an item that is much larger than op.

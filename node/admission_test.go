@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/search"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
@@ -181,6 +182,21 @@ func TestWritesBehindATransaction(t *testing.T) {
 	}
 	wg.Wait()
 	checkQueuesEmpty(t, n)
+}
+
+func TestLockWaitLimitsTheWaitForAdmission(t *testing.T) {
+	t.Parallel()
+	n, ctx := openAllModels(t), timeout(t)
+	tx := beginTransaction(t, n, record.SQLDeferred)
+	defer occupy(n.gates.sql)()
+	_, err := tx.Exec(ctx, execOf("INSERT INTO t VALUES(1)"), &Write{LockWaitMS: record.Some(1)})
+	if f, ok := errors.AsType[*fault.Error](err); !ok || f.SQLiteCode != "SQLITE_BUSY" || offsetOf(err) != n.Offset() {
+		t.Errorf("the first write of a transaction ended with %v at offset %d, want a lock timeout", err, offsetOf(err))
+	}
+	_, err = n.SQL.Exec(ctx, execOf("INSERT INTO t VALUES(1)"), &Write{SQLLimits: record.SQLLimits{TimeoutMS: 1}})
+	if f, ok := errors.AsType[*fault.Error](err); !ok || f.Message != sqlite.ErrTimeout.Message {
+		t.Errorf("a statement with a timeout ended with %v, want %v", err, sqlite.ErrTimeout)
+	}
 }
 
 func TestWindowFollowsTheCostOfWrites(t *testing.T) {

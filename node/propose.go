@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 
 	"github.com/kissvdb/kissvdb/fsm/plan"
@@ -74,8 +75,9 @@ func (n *Node) send(ctx context.Context, h record.Header, p *proposal, w *Write)
 	if h.Format >= record.FormatQueued && record.HasSQL(p.encoded) {
 		return n.sendSQL(ctx, h, p, w)
 	}
-	gate := n.gates.of(p)
-	if gate != nil {
+	var gate *writeGate
+	if isExpensive(p) {
+		gate = n.gates.writes
 		grant, err := gate.Acquire(ctx, gate.weight(p))
 		if err != nil {
 			return record.Result{}, err
@@ -93,27 +95,34 @@ func (n *Node) send(ctx context.Context, h record.Header, p *proposal, w *Write)
 func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Write) (record.Result, error) {
 	wait := lockWait{limit: maxLockWait(ctx, w.LockWaitMS)}
 	timeout := h.SQLLimits.Timeout()
-	timesOut := timeout > 0 && timeout <= wait.limit
-	if timesOut {
-		wait.limit = timeout
+	late := sqltx.ErrLockTimeout
+	if timeout > 0 && timeout <= wait.limit {
+		wait.limit, late = timeout, sqlite.ErrTimeout
 	}
-	gate := n.gates.of(p)
-	if gate != nil {
-		defer wait.end()
-		if err := n.sqlQueue.admit(ctx, gate.weight(p), &wait); err != nil {
-			return record.Result{}, err
-		}
+	defer wait.end()
+	var measured *writeGate
+	var err error
+	switch gate := n.gates.sql; sqlRoleOf(p, n.sqlQueue.holder) {
+	case takesLock:
+		err = n.sqlQueue.admit(ctx, int64(sqlWindow/windowTransactions), &wait)
+	case runsAlone:
+		measured = gate
+		err = n.sqlQueue.admit(ctx, gate.weight(p), &wait)
+	case needsNoLock:
 	}
-	if beginsTransaction(p) {
-		gate = nil // The cost of a begin says nothing about the cost of statements.
+	if errors.Is(err, sqltx.ErrLockTimeout) {
+		err = late.At(n.fsm.Offset())
+	}
+	if err != nil {
+		return record.Result{}, err
 	}
 	h.Waiter, h.WaitMS = newWaiter(), wait.limit.Milliseconds()
 	request := record.Wrap(h, p.encoded)
-	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, gate)
+	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, measured)
 	res, err := n.sqlQueue.submit(ctx, request.Waiter, request.Encoded, wait.grant)
 	forget(err)
-	if timesOut && sqltx.IsLockTimeout(&res) {
-		return res, sqlite.ErrTimeout.At(res.Offset)
+	if sqltx.IsLockTimeout(&res) {
+		return res, late.At(res.Offset)
 	}
 	return res, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -54,8 +55,8 @@ func maxLockWait(ctx context.Context, limitMS record.Optional) time.Duration {
 	return wait
 }
 
-// admit waits until a request of the given weight may enter the log, and deducts that time from w.limit. The caller
-// must call w.end, even after an error.
+// admit waits until a request of the given weight may enter the log, and deducts that time from w.limit. If the limit
+// passes first, the error is sqltx.ErrLockTimeout. The caller must call w.end, even after an error.
 func (q *sqlQueue) admit(ctx context.Context, weight int64, w *lockWait) (err error) {
 	if w.grant = q.gate.TryAcquire(weight); w.grant != nil || q.blocked() {
 		return nil
@@ -70,13 +71,16 @@ func (q *sqlQueue) admit(ctx context.Context, weight int64, w *lockWait) (err er
 	w.grant, err = q.gate.Acquire(waiting, weight)
 	waited := time.Since(began)
 	w.limit = max(w.limit-waited, 0)
-	switch {
-	case err != nil && ctx.Err() == nil && waiting.Err() != nil && (q.holder() != 0 || waited < admission.MinWait):
-		return nil // The log answers at once: with a lock timeout, or with the stored result of an idempotency key.
-	case q.blocked():
+	if q.blocked() {
 		w.grant.Release()
 	}
-	return err
+	switch {
+	case err == nil || ctx.Err() != nil || waiting.Err() == nil:
+		return err
+	case q.holder() != 0 || waited < admission.MinWait:
+		return nil // The log answers at once: with a lock timeout, or with the stored result of an idempotency key.
+	}
+	return sqltx.ErrLockTimeout
 }
 
 // holder returns the id of the transaction or slow statement that holds the write lock, or zero.

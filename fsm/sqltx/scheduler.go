@@ -30,12 +30,13 @@ var (
 	// ErrLocked refuses a request that finds the write lock taken and cannot wait for it, because the
 	// request is not wrapped in a record.Queued.
 	ErrLocked = fault.New(fault.Overloaded, "another request is writing to the SQL database")
-	// IsUnsettled and IsLockTimeout recognize errUnsettled and errWaitTimeout by their messages, which
+	// IsUnsettled and IsLockTimeout recognize errUnsettled and ErrLockTimeout by their messages, which
 	// therefore must not change.
 	errUnsettled = fault.New(fault.Overloaded,
 		"the commit has arrived while a statement of the transaction was running")
-	errQueueFull   = fault.New(fault.Overloaded, "too many requests wait to write to the SQL database")
-	errWaitTimeout = &fault.Error{
+	errQueueFull = fault.New(fault.Overloaded, "too many requests wait to write to the SQL database")
+	// ErrLockTimeout refuses a request that has waited for the write lock for as long as it may.
+	ErrLockTimeout = &fault.Error{
 		Code: fault.Overloaded, SQLiteCode: "SQLITE_BUSY",
 		Message: "database is locked: other transactions have held the SQL database " +
 			"for longer than busy_timeout or REQUEST_TIMEOUT_SECS",
@@ -50,7 +51,7 @@ func IsUnsettled(res *record.Result) bool {
 
 // IsLockTimeout reports whether a request was refused because it had waited too long for the lock.
 func IsLockTimeout(res *record.Result) bool {
-	return res.Fault != nil && res.Fault.Message == errWaitTimeout.Message
+	return res.Fault != nil && res.Fault.Message == ErrLockTimeout.Message
 }
 
 // Machine is the interface through which a Scheduler calls back into the state machine.
@@ -235,7 +236,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 		now -= turnGraceMS
 	}
 	for _, r := range s.queue.expire(now) {
-		s.Waiters.stage(c, r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
+		s.Waiters.stage(c, r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: ErrLockTimeout})
 	}
 	if err := s.clearWayForSchedule(); err != nil {
 		return err
