@@ -108,6 +108,13 @@ func (h *docHandlers) update(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	pool := access.BulkWrites
+	if _, byID := update.Filter.ID(); byID {
+		pool = access.UpdatesByID
+	}
+	if err := w.meter.enterLate(r, pool); err != nil {
+		return err
+	}
 	res, err := h.store.WriteMatching(r.deadline(), update, &r.write)
 	if err != nil {
 		return err

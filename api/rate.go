@@ -24,7 +24,7 @@ const (
 )
 
 // meter charges the cost of a request to a rate-limited token. It implements node.Meter. The methods
-// "enter", "release", "received", "sending" and "flushed" may be called on a nil meter, and then do
+// "enter", "enterLate", "release", "received", "sending" and "flushed" may be called on a nil meter, and then do
 // nothing.
 type meter struct {
 	limiter *access.Limiter
@@ -90,7 +90,7 @@ func (m *meter) admit(r *request, rt *route) error {
 	writes := c.writes || rt != nil && rt.writes()
 	// Wait for a concurrency slot before checking the rate limits. An earlier request is charged before it
 	// releases its slot, so this order lets the check include the cost of that earlier request.
-	if c.pooled {
+	if c.pooled && !c.poolsItself {
 		if err := m.enter(c.pool, r.timeout/2); err != nil {
 			return err
 		}
@@ -131,6 +131,21 @@ func (m *meter) enter(pool access.Pool, timeout time.Duration) error {
 		return m.refuse(0, "the token is rate-limited and has too many concurrent requests of this kind")
 	}
 	m.turns = append(m.turns, leave)
+	return nil
+}
+
+// enterLate is like enter for a write that was admitted before its pool was known. It checks the rate limits again,
+// because they have to include the cost of the requests for which r has waited.
+func (m *meter) enterLate(r *request, pool access.Pool) error {
+	if m == nil {
+		return nil
+	}
+	if err := m.enter(pool, r.timeout/2); err != nil {
+		return err
+	}
+	if wait := m.limiter.Admit(m.token, access.Request{Scans: r.scans(), Writes: true, Admitted: true}); wait > 0 {
+		return m.refuse(wait, "the token has exceeded its rate limit")
+	}
 	return nil
 }
 

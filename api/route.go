@@ -52,6 +52,8 @@ type cost struct {
 	// pooled is true if a request must first acquire a concurrency slot in pool.
 	pooled bool
 	pool   access.Pool
+	// poolsItself is true if the handler chooses the pool, by calling meter.enterLate.
+	poolsItself bool
 }
 
 type routeOption func(*route)
@@ -169,6 +171,9 @@ func renews(rt *route) { rt.cost.renews = true }
 func pooled(pool access.Pool) routeOption {
 	return func(rt *route) { rt.cost.pooled, rt.cost.pool = true, pool }
 }
+
+// poolsItself is like pooled for a route whose pool depends on the body. The handler must call meter.enterLate.
+func poolsItself(rt *route) { rt.cost.pooled, rt.cost.poolsItself = true, true }
 
 // writes reports whether the route may change something.
 func (rt *route) writes() bool { return rt.grant.write }

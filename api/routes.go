@@ -46,7 +46,7 @@ func (h *handlers) routes() []*route {
 		del(documents+"/{id}", h.docs.delete, writesDocs, revisioned, params("if_revision")),
 		post(documents+"/find", h.docs.find, readsDocs, scans, takes(wire.ShapeOf[findBody]())),
 		post(documents+"/search", h.docs.search, readsDocs, scans, takes(wire.ShapeOf[docSearchBody]())),
-		post(documents+"/update", h.docs.update, writesDocs, scans, bulk,
+		post(documents+"/update", h.docs.update, writesDocs, scans, poolsItself,
 			takes(wire.ShapeOf[docUpdateBody]()), alwaysStrict),
 		post(documents+"/delete", h.docs.deleteMatching, writesDocs, scans,
 			takes(wire.ShapeOf[filterMembers]()), alwaysStrict),

@@ -29,6 +29,9 @@ const (
 	Patches
 	// BulkWrites is the pool for writes that may store or examine many items.
 	BulkWrites
+	// UpdatesByID is the pool for updates whose filter names one document. They renew claims, so they must not
+	// wait behind bulk writes, which in turn may wait for their admission.
+	UpdatesByID
 
 	// QuickFilters, MediumFilters and SlowFilters are the pools for evaluating the filters of event
 	// streams. They are separate so that a quick filter never waits for a slow filter.
@@ -48,7 +51,7 @@ func (p Pool) size() int64 {
 	switch p {
 	case LargeBodies:
 		return 1
-	case BulkWrites:
+	case BulkWrites, UpdatesByID:
 		return 2
 	case Queries, Patches:
 		return 8

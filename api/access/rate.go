@@ -162,6 +162,9 @@ type Request struct {
 	// Renews is true if the request keeps something, such as a lock, from expiring. It is admitted even if
 	// the bearer has exceeded its byte rate or its time budget for writes.
 	Renews bool
+	// Admitted is true if the request was admitted earlier, and has waited since. It is checked again, but neither
+	// counted nor limited as a further request.
+	Admitted bool
 }
 
 // Admit charges r to the bearer of t and returns 0. If the bearer has exceeded a rate limit, Admit charges
@@ -169,7 +172,10 @@ type Request struct {
 // request delays later requests instead.
 func (l *Limiter) Admit(t *Token, r Request) time.Duration {
 	return l.update(t, func(a *account, now float64) float64 {
-		wait := a.requests.wait(now, 1, t.Rate.Requests)
+		var wait float64
+		if !r.Admitted {
+			wait = a.requests.wait(now, 1, t.Rate.Requests)
+		}
 		if !r.Renews {
 			wait = max(wait, a.bytes.wait(now, 1, t.Rate.Bytes))
 		}
@@ -179,7 +185,7 @@ func (l *Limiter) Admit(t *Token, r Request) time.Duration {
 		if r.Scans {
 			wait = max(wait, a.timeOwed(Requests, now))
 		}
-		if wait <= 0 {
+		if wait <= 0 && !r.Admitted {
 			a.requests.take(now, 1, t.Rate.Requests)
 			a.bytes.take(now, float64(r.Bytes), t.Rate.Bytes)
 		}
