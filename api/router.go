@@ -57,7 +57,7 @@ type exchange struct {
 	response response
 }
 
-func newRouter(cfg *Config, n *node.Node, m *metrics.Set) *router {
+func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set) *router {
 	rr := &router{
 		mux:       chi.NewRouter(),
 		headers:   newCommonHeaders(n.ID(), n.ServedCluster, cfg.CORSOrigins),
@@ -65,7 +65,7 @@ func newRouter(cfg *Config, n *node.Node, m *metrics.Set) *router {
 		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),
 		bodies:    newBodyLimits(cfg),
-		budget:    budget.New(cfg.BodyMemory, cfg.StallTimeout),
+		budget:    memory,
 		leaderURL: n.Members.LeaderURL,
 		staleness: n.Staleness,
 		log:       cfg.Logger,

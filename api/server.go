@@ -43,6 +43,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/httpd"
 	"github.com/kissvdb/kissvdb/api/metrics"
 	"github.com/kissvdb/kissvdb/node"
@@ -139,8 +140,9 @@ func New(cfg Config, n *node.Node) *Server {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("component", "api", "node", n.ID())
 
 	draining, drain := context.WithCancel(context.Background())
-	m := metrics.New(n, cfg.Version, cfg.Certificates)
-	s := &Server{router: newRouter(&cfg, n, m), drain: drain}
+	memory := budget.New(cfg.BodyMemory, cfg.StallTimeout)
+	m := metrics.New(n, memory, cfg.Version, cfg.Certificates)
+	s := &Server{router: newRouter(&cfg, n, memory, m), drain: drain}
 	h := newHandlers(draining, &cfg, n, m, &s.leaving)
 	h.stream.limiter = s.router.limiter
 	for _, rt := range h.routes() {

@@ -331,7 +331,7 @@ func TestEveryTxKindHasAnOperation(t *testing.T) {
 
 func newOperationTable(t testing.TB) operationTable {
 	n := openSQLNode(t)
-	return newHandlers(t.Context(), new(testConfig()), n, metrics.New(n, "", nil), nil).operations()
+	return newHandlers(t.Context(), new(testConfig()), n, metrics.New(n, nil, "", nil), nil).operations()
 }
 
 func decodes(rec []byte) (err error) {

@@ -36,9 +36,9 @@ type Set struct {
 	seconds  *prometheus.HistogramVec
 }
 
-// New returns the metrics of n. certificates maps the purpose of each TLS certificate to a function that
-// returns its expiry time.
-func New(n *node.Node, version string, certificates map[string]func() time.Time) *Set {
+// New returns the metrics of n and of its memory budget. certificates maps the purpose of each TLS certificate to a
+// function that returns its expiry time.
+func New(n *node.Node, memory Budget, version string, certificates map[string]func() time.Time) *Set {
 	m := &Set{
 		StatePuts:    newCounter("state_put_total", "Number of keys written through this node."),
 		StateDeletes: newCounter("state_delete_total", "Number of keys deleted through this node."),
@@ -86,7 +86,7 @@ func New(n *node.Node, version string, certificates map[string]func() time.Time)
 			Help:        "Expiry time of the certificate that this node presents, by use.",
 			ConstLabels: prometheus.Labels{"use": use}}, func() float64 { return float64(expiry().Unix()) }))
 	}
-	registry.MustRegister(queueCollector{n.Queues})
+	registry.MustRegister(queueCollector{n, memory})
 	m.Handler = promhttp.HandlerFor(withCollections(registry, n.Vectors.Infos), promhttp.HandlerOpts{})
 	return m
 }
