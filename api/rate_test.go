@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -52,4 +53,27 @@ func TestRates(t *testing.T) {
 		}
 	}
 	f.do("GET", "/v1/state/refused", "", bearer).want(t, 404, "not_found")
+}
+
+// A token's bulk writes may wait for their admission while they hold its slots. Renewals of claims must pass them.
+func TestRenewalsPassBulkWritesOfTheirToken(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.APIKey, c.RequestTimeout = signingKey, 4*time.Second })
+	bearer := tokenOf(t, "worker", access.Rate{Requests: 1000})
+	f.do("PUT", "/v1/doc/jobs/1", `{"due":1}`, bearer).want(t, 200, "")
+	request := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/doc", nil)
+	request.Header.Set("Authorization", bearer["Authorization"])
+	sender, err := f.server.router.auth.identify(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		leave, err := f.server.router.limiter.Enter(t.Context(), sender.token, access.BulkWrites)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer leave()
+	}
+	f.do("POST", "/v1/doc/jobs/update", `{"filter":{"$id":"1","due":1},"set":{"due":2}}`, bearer).contains(t, `"due":2`)
+	f.do("POST", "/v1/doc/jobs/update", `{"filter":{"due":2},"set":{"due":3}}`, bearer).want(t, 429, "rate_limited")
 }
