@@ -74,7 +74,7 @@ func (w *response) forget() {
 // writeWatched writes b under the watch of the memory budget. It writes in chunks, so that the budget sees the
 // progress of a slow client.
 func (w *response) writeWatched(b []byte) (written int, err error) {
-	w.buffered = smallTransfer + int64(cap(b))
+	w.buffered = smallTransfer + int64(cap(b)) + w.pending
 	if w.compressor != nil {
 		w.buffered += compressorBytes
 	}
@@ -85,6 +85,13 @@ func (w *response) writeWatched(b []byte) (written int, err error) {
 		}
 	}
 	return written, nil
+}
+
+// keepPending charges the memory budget for size more bytes whenever a write is blocked, until done is called. A huge
+// size leaves a part of the budget to the other transfers.
+func (w *response) keepPending(size int64) (done func()) {
+	w.pending = min(size, w.budget.Stats().Capacity/4)
+	return func() { w.pending = 0 }
 }
 
 // watched calls finish, which sends the buffered part of the last write, under the watch of the memory budget.

@@ -66,6 +66,8 @@ type response struct {
 	// These are sizes in the memory budget: of the request's body, of the body together with the result, and of
 	// the last write.
 	bodyBytes, needed, buffered int64
+	// pending is the memory of what a stream has yet to write. It is charged only while a write is blocked.
+	pending int64
 }
 
 // annotator adds the headers that are known only when a response starts.

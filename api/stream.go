@@ -16,6 +16,9 @@ import (
 // frameBuffer is the size in bytes of the buffer in which events are collected before they are written.
 const frameBuffer = event.MaxSelected
 
+// snapshotBytes is the approximate memory that a live view needs to go through the items of a snapshot.
+const snapshotBytes = 48 << 10
+
 // frameBuffers is a pool that all streams share, so that an idle stream holds no buffer.
 var frameBuffers = sync.Pool{New: func() any { return new([frameBuffer]byte) }}
 
@@ -125,6 +128,7 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 		return err
 	}
 	s.seek(snapshot.Offset)
+	defer s.out.w.keepPending(snapshotBytes)()
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
 	buf := appendEvent(pooled[:0], "snapshot", offsetData{snapshot.Offset}, "id:")

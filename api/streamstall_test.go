@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -150,4 +151,18 @@ func TestCatchingUpTakesTurns(t *testing.T) {
 	release()
 	for !strings.Contains(behind.frame(), "id: 1001") {
 	}
+}
+
+// TestStalledWindowIsCharged checks that the memory budget counts the documents that a blocked live view with a limit
+// has yet to send.
+func TestStalledWindowIsCharged(t *testing.T) {
+	t.Parallel()
+	const documents, size = 100, 10000
+	f := newFixture(t, nil)
+	f.putDocuments("", documents, `{"text":"`+strings.Repeat("x", size)+`"}`)
+	f.serveStalled("/v1/stream?snapshot=1&collection=c&limit=100", &stalledClient{stall: func() {
+		testenv.Eventually(t, "the budget counts the documents", func() bool {
+			return f.server.router.budget.Stats().Used >= documents*size
+		})
+	}})
 }

@@ -133,6 +133,7 @@ func (s *stream) advanceWindow(batch event.Batch) error {
 // sendGroup sends the deletions and updates in g, enclosed by two events that are already encoded: "first"
 // precedes them and "last" follows them.
 func (s *stream) sendGroup(first []byte, g *node.Group, last []byte) error {
+	defer s.out.w.keepPending(groupBytes(g))()
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
 	buf := append(pooled[:0], first...)
@@ -148,4 +149,15 @@ func (s *stream) sendGroup(first []byte, g *node.Group, last []byte) error {
 		}
 	}
 	return s.out.flush(append(buf, last...))
+}
+
+// groupBytes returns the approximate memory that g keeps in use. Documents that g shares with the store count too,
+// because they may be overwritten at any time.
+func groupBytes(g *node.Group) int64 {
+	const perEvent = 512
+	size := int64(len(g.Deleted)+len(g.Updated)) * perEvent
+	for _, e := range g.Updated {
+		size += int64(len(e.Value))
+	}
+	return size
 }
