@@ -15,6 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -32,6 +33,9 @@ const (
 	// bodyGrowth is the factor by which the buffer of a body grows. A client thus has to send a good part of the
 	// memory that it holds.
 	bodyGrowth = 4
+	// A client that gives up while its request waits goes unnoticed until the body has been read. net/http then
+	// gets leaveNotice to find the connection closed, before any work is spent on the body.
+	leaveNotice = time.Millisecond
 )
 
 // bodyLimits holds the size and time limits for request bodies.
@@ -54,6 +58,8 @@ type bodyReader struct {
 	complete bool
 	// large is true if the request has its turn in access.LargeBodies.
 	large bool
+	// waited is true if the request has waited for memory.
+	waited bool
 }
 
 // expect sets the read deadline for the body, and rejects a Content-Length above the limit. Even routes
@@ -112,6 +118,9 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	defer func() { b.w.meter.received(len(b.buf) - int(max(r.ContentLength, 0))) }()
 	if err := b.receive(r); err != nil {
 		return nil, err
+	}
+	if b.waited && !task.Sleep(r.Context(), leaveNotice) {
+		return nil, fault.New(fault.Overloaded, "the request was canceled while it waited for memory")
 	}
 	if compression == coding.None {
 		err = b.reserveCopies(r, len(b.buf))
@@ -239,6 +248,7 @@ func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 	if b.w.transfer.TryHold(int64(n), int64(expected)) {
 		return nil
 	}
+	b.waited = true
 	b.w.transfer.Urgent = continuesTransaction(r, b.buf)
 	b.w.setReadDeadline(time.Time{})
 	if err := b.awaitMemory(r.Context(), int64(n), int64(expected)); err != nil {

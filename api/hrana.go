@@ -53,13 +53,13 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
 		Trusted:  r.write.SQLLimits.Trusted,
 		Executed: func(tx string, statements []record.SQLStatement, err error) { auditSQL(w, r, err, tx, statements) },
+		Reserve: func(size int64, repeatable bool) error {
+			w.repeatable = w.repeatable && repeatable
+			return w.reserve(size)
+		},
 	}
 	res, err := serve(client, r.deadline(), body)
 	if err != nil {
-		return err
-	}
-	w.repeatable = w.repeatable && !res.Stateful
-	if err := w.reserve(int64(cap(res.Body))); err != nil {
 		return err
 	}
 	h.queries.Add(float64(res.Queries))

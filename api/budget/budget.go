@@ -40,11 +40,16 @@ type Budget struct {
 	// the holder of overdraft may be waiting.
 	overdraft, urgentOverdraft chan struct{}
 
-	growing atomic.Int64 // the number of transfers that wait for room or for an overdraft
-	ended   atomic.Uint64
-	usedUp  atomic.Bool
+	// freed wakes a transfer that waits for room to grow.
+	freed chan struct{}
+
+	capacity atomic.Int64
+	growing  atomic.Int64 // the number of transfers that wait for room or for an overdraft
+	ended    atomic.Uint64
+	usedUp   atomic.Bool
 
 	mu       sync.Mutex
+	wanted   int64       // the memory that the growing transfers wait for
 	blocked  []*Transfer // the transfers that are reading from their client or writing to it
 	timer    *time.Timer // calls watch
 	watching bool        // whether timer is set
@@ -54,23 +59,47 @@ type Budget struct {
 // has stalled its transfer if it makes no progress for the given time.
 func New(size int64, stall time.Duration) *Budget {
 	b := &Budget{
-		fixedSize: size, stall: stall,
+		fixedSize: size, stall: stall, freed: make(chan struct{}, 1),
 		overdraft: make(chan struct{}, 1), urgentOverdraft: make(chan struct{}, 1),
 	}
-	b.queue = admission.NewQueue("memory", b.size())
+	b.queue = admission.NewQueue("memory", 0)
+	b.resize()
 	return b
 }
 
-func (b *Budget) size() int64 {
-	if b.fixedSize > 0 {
-		return b.fixedSize
+// resize follows the memory limit. It withholds up to half of the budget from the queue for the growing transfers,
+// which would otherwise never find room. The caller holds b.mu.
+func (b *Budget) resize() {
+	size := b.fixedSize
+	if size <= 0 {
+		size = min(debug.SetMemoryLimit(-1)/limitShare, maxSize)
 	}
-	return min(debug.SetMemoryLimit(-1)/limitShare, maxSize)
+	b.capacity.Store(size)
+	b.queue.SetCapacity(size - min(b.wanted, size/2))
+}
+
+// want changes the number of growing transfers, and the memory that they wait for.
+func (b *Budget) want(transfers, bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.growing.Add(transfers)
+	b.wanted += bytes
+	b.resize()
+	b.wake()
+}
+
+// wake lets one of the growing transfers look for room.
+func (b *Budget) wake() {
+	select {
+	case b.freed <- struct{}{}:
+	default:
+	}
 }
 
 // Stats returns the statistics of the budget, in bytes.
 func (b *Budget) Stats() admission.Stats {
 	stats := b.queue.Stats()
+	stats.Capacity = b.capacity.Load()
 	stats.Waiting += int(b.growing.Load())
 	return stats
 }
@@ -108,9 +137,9 @@ func (b *Budget) unblock(t *Transfer) {
 // watch looks at the blocked transfers, and ends the stalled ones if the budget is used up. It schedules its next
 // call as long as any transfer is blocked.
 func (b *Budget) watch() {
-	b.queue.SetCapacity(b.size())
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.resize()
 	for _, t := range b.blocked {
 		b.look(t)
 	}

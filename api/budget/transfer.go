@@ -146,7 +146,7 @@ func (b *Budget) expire(cancel func(), timeout time.Duration, done <-chan struct
 }
 
 func (t *Transfer) firstWeight(n, expected int64) int64 {
-	return max(n, min(expected, t.budget.queue.Stats().Capacity/aheadShare))
+	return max(n, min(expected, t.budget.capacity.Load()/aheadShare))
 }
 
 func (t *Transfer) acquire(ctx context.Context, weight int64) (err error) {
@@ -161,7 +161,7 @@ func (t *Transfer) acquire(ctx context.Context, weight int64) (err error) {
 func (t *Transfer) tryGrow(n int64) bool {
 	t.budget.mu.Lock()
 	defer t.budget.mu.Unlock()
-	stats := t.budget.queue.Stats()
+	stats := t.budget.Stats()
 	if t.overdraft == nil && stats.Used-t.charged+n > stats.Capacity {
 		return false
 	}
@@ -176,14 +176,16 @@ func (t *Transfer) grow(ctx context.Context, n int64) error {
 	if t.Urgent {
 		overdraft = b.urgentOverdraft
 	}
-	b.growing.Add(1)
-	defer b.growing.Add(-1)
+	missing := n - t.charged
+	b.want(1, missing)
+	defer b.want(-1, -missing)
 	retry := time.NewTicker(b.stall / stallLooks)
 	defer retry.Stop()
 	for !t.tryGrow(n) {
 		select {
 		case overdraft <- struct{}{}:
 			t.overdraft = overdraft
+		case <-b.freed:
 		case <-retry.C:
 		case <-ctx.Done():
 			return fault.New(fault.Overloaded, "the request was canceled while it waited for memory")
@@ -202,7 +204,10 @@ func (t *Transfer) Yield() {
 
 // Release returns all memory of the transfer. The transfer may be used again.
 func (t *Transfer) Release() {
-	t.grant.Release()
+	if t.grant != nil {
+		t.grant.Release()
+		t.budget.wake()
+	}
 	t.grant, t.charged, t.held = nil, 0, 0
 	t.Yield()
 	if t.stopWait != nil {

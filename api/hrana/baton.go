@@ -64,7 +64,6 @@ func (c Client) resume(baton string) (*stream, error) {
 		return nil, errBaton
 	}
 	s.resumed = s.Tx.ID
-	s.db.totals.Stateful = s.resumed != ""
 	s.db.transaction(s.Tx.ID).After = s.Tx.After
 	return s, nil
 }

@@ -28,6 +28,7 @@ type database struct {
 	Client
 	totals Response
 	open   *node.SQLTransaction // the most recently used transaction, or nil
+	wrote  bool                 // true once a write or the begin of a transaction has been attempted
 }
 
 // errDraftsLost replaces fault.DraftsMissing. That error asks the client to resend its statements, which
@@ -100,7 +101,7 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 func (d *database) retryWrite(
 	ctx context.Context, attempt func(context.Context, *node.Write) (offset uint64, err error),
 ) error {
-	d.totals.Stateful = true
+	d.wrote = true
 	w := node.Write{Meter: d.Meter, SQLLimits: record.SQLLimits{Trusted: d.Trusted}}
 	if err := w.SetIdempotencyKey(d.Principal, "hrana:"+rand.Text()); err != nil {
 		return err

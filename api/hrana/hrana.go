@@ -47,6 +47,9 @@ type Client struct {
 	// Executed, if not nil, is called after write statements have run, with their transaction id and their
 	// error.
 	Executed func(tx string, statements []record.SQLStatement, err error)
+	// Reserve, if not nil, is called with the approximate size of the response before it is encoded. If the request
+	// is repeatable, because it has neither tried to write nor used a transaction, Reserve may fail it.
+	Reserve func(size int64, repeatable bool) error
 }
 
 // Response is the response to a request that was well-formed. Its statements may have failed.
@@ -54,11 +57,9 @@ type Response struct {
 	Body            []byte
 	Offset          uint64 // the highest offset that any statement has seen
 	Queries, Writes int    // the numbers of read and write statements that were run
-	// Stateful is true if the request has tried to write or has used a transaction. Other requests may be run again.
-	Stateful bool
 }
 
-// Pipeline runs the requests in the body of a pipeline. If it returns an error, none of them has run.
+// Pipeline runs the requests in the body of a pipeline. If it returns an error, none of them has had an effect.
 func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	var p pipelineRequest
 	if err := parse(body, &p); err != nil {
@@ -77,7 +78,11 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 			results[i] = streamResult{Type: "ok", Response: res}
 		}
 	}
-	return s.db.response(appendJSON(nil, &pipelineResponse{s.suspend(ctx), results})), nil
+	buf, err := s.responseBuffer()
+	if err != nil {
+		return nil, err
+	}
+	return s.db.response(appendJSON(buf, &pipelineResponse{s.suspend(ctx), results})), nil
 }
 
 // Cursor runs the batch in the body of a cursor request and returns the result as lines of JSON. The lines
@@ -93,7 +98,24 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 		return nil, err
 	}
 	res := s.batch(ctx, r.Batch.Steps)
-	return s.db.response(res.appendEntries(appendLine(nil, s.suspend(ctx)))), nil
+	buf, err := s.responseBuffer()
+	if err != nil {
+		return nil, err
+	}
+	return s.db.response(res.appendEntries(appendLine(buf, s.suspend(ctx)))), nil
+}
+
+// responseBuffer reserves the memory for the results that the stream has collected, and returns an empty buffer for
+// them.
+func (s *stream) responseBuffer() ([]byte, error) {
+	const envelopeBytes = 512
+	size := maxResponseBytes - s.room + envelopeBytes
+	if s.db.Reserve != nil {
+		if err := s.db.Reserve(int64(size), s.resumed == "" && !s.db.wrote); err != nil {
+			return nil, err
+		}
+	}
+	return make([]byte, 0, size), nil
 }
 
 // parse decodes body into v and validates it. The protocol requires unknown fields to be ignored.

@@ -1,6 +1,7 @@
 package hrana
 
 import (
+	"bytes"
 	"encoding/base64"
 	"math"
 	"strconv"
@@ -187,12 +188,10 @@ func (b *batchResult) appendEntries(dst []byte) []byte {
 func appendLine(dst []byte, v any) []byte { return append(appendJSON(dst, v), '\n') }
 
 func appendJSON(dst []byte, v any) []byte {
-	encoded, err := json.Marshal(v, jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true))
+	buf := bytes.NewBuffer(dst)
+	err := json.MarshalWrite(buf, v, jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true))
 	if err != nil {
 		panic(err) // All types of this package can be encoded.
 	}
-	if dst == nil {
-		return encoded
-	}
-	return append(dst, encoded...)
+	return buf.Bytes()
 }
