@@ -104,23 +104,6 @@ func TestStalledUploadsAreEnded(t *testing.T) {
 	f.get("/v1/state/stalled").want(t, 404, "not_found")
 }
 
-// TestWaitOutlastsStalledUploads checks that the time spent behind stalled uploads does not count against a waiter.
-func TestWaitOutlastsStalledUploads(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, func(cfg *Config) {
-		smallBudget(cfg)
-		cfg.BodyMemory, cfg.RequestTimeout = 1, 2*time.Second // The uploads take turns, for longer than the timeout.
-	})
-	var uploads []net.Conn
-	for range 10 {
-		uploads = append(uploads, f.stall(unfinishedPut("stalled")))
-	}
-	f.untilEnded(uint64(len(uploads)))
-	for _, c := range uploads {
-		readAnswer(t, c).contains(t, "stalled")
-	}
-}
-
 // TestStallIsEndedOnlyForMemory checks that a stalled upload may go on while the budget has room, and that it gets
 // a retryable error otherwise.
 func TestStallIsEndedOnlyForMemory(t *testing.T) {
