@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -127,13 +128,16 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	ctx, release := snapshot.UntilBurden(ctx)
+	defer release()
+	defer afterDone(ctx, s.out.w.interrupt)()
 	s.seek(snapshot.Offset)
 	defer s.out.w.keepPending(snapshotBytes)()
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
 	buf := appendEvent(pooled[:0], "snapshot", offsetData{snapshot.Offset}, "id:")
 	for e, err := range snapshot.Events(ctx) {
-		if err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		if buf, err = s.writeIfFull(e.AppendItem(buf), pooled); err != nil {

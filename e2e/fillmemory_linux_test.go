@@ -199,3 +199,18 @@ func TestFillMemory(t *testing.T) {
 		})
 	}
 }
+
+// TestStalledViewIsNotData checks that a live view whose client has stopped reading causes no refusal, and cannot
+// keep the old values alive until the memory is exceeded.
+func TestStalledViewIsNotData(t *testing.T) {
+	const limit, mebibytes = 240, 140
+	_, p := startSmall(t, limit)
+	p.putLarge("k", mebibytes)
+	view, err := http.Get(p.URL + "/v1/stream?snapshot=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer view.Body.Close()
+	p.putLarge("k", mebibytes)
+	p.checkPeak(limit)
+}

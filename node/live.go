@@ -31,6 +31,8 @@ type LiveSnapshot struct {
 	items   *state.Store // nil if the filter selects a collection
 	docs    *doc.Reader  // the documents of the selected collection, if any
 	vectors []*vector.Reader
+	// released is the value of state.Size.Released at Offset.
+	released int64
 }
 
 // LiveReader holds the permissions of the client that reads a snapshot.
@@ -52,7 +54,7 @@ func (n *Node) LiveSnapshot(
 ) (*LiveSnapshot, error) {
 	s := &LiveSnapshot{n: n, filter: f, sort: by, reader: reader}
 	err := n.view(ctx, func(v *fsm.View) {
-		s.Offset, s.now = v.Offset, v.Time
+		s.Offset, s.now, s.released = v.Offset, v.Time, v.State.Size().Released()
 		collection := f.Collection()
 		if collection == "" {
 			s.items = v.State.Copy()

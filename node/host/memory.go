@@ -38,6 +38,8 @@ const (
 	memoryCaches = 65
 	// memoryCrowded is the level above which the node frees all that it can load or compute again.
 	memoryCrowded = 70
+	// memoryExhausted is the level above which the node ends requests that keep old versions of the data alive.
+	memoryExhausted = 90
 	// Vectors that can be reloaded from files stay in memory while the usage is below memoryVectors. At
 	// startup they are loaded before the size of the other data is known, so the smaller share
 	// memoryVectorsAtStart applies.
@@ -201,9 +203,14 @@ func (m *Memory) heapUsage() (live, limit int64) {
 }
 
 // Crowded reports whether the heap is so full that the node should free all that it can load or compute again.
-func (m *Memory) Crowded() bool {
+func (m *Memory) Crowded() bool { return m.heapAbove(memoryCrowded) }
+
+// Exhausted reports whether the heap is about to exceed its limit.
+func (m *Memory) Exhausted() bool { return m.heapAbove(memoryExhausted) }
+
+func (m *Memory) heapAbove(percent int64) bool {
 	live, limit := m.heapUsage()
-	return limit > 0 && live > limit/100*memoryCrowded
+	return limit > 0 && live > limit/100*percent
 }
 
 // ForCaches returns how many bytes of Go's heap are available for caches.

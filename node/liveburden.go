@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/reserve"
+)
+
+// A LiveSnapshot keeps the items that writes have replaced since its offset alive, for as long as its client takes
+// to read it. It becomes a burden when these may amount to 1/burdenShare of the memory, and the memory is exhausted.
+const burdenShare = 16
+
+// UntilBurden returns a context that ends with ctx, or when the node needs the memory that s keeps alive. The caller
+// must then drop s. It must call the returned function when it is done with s.
+func (s *LiveSnapshot) UntilBurden(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for task.Sleep(ctx, reserve.Interval) {
+			if s.isBurden() {
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+func (s *LiveSnapshot) isBurden() (burden bool) {
+	memory := s.n.State.memory
+	if !memory.Exhausted() {
+		return false
+	}
+	s.n.fsm.View(func(v *fsm.View) {
+		released := v.State.Size().Released() - s.released // This is negative if a restore has replaced all items.
+		burden = released < 0 || released > int64(memory.Limit()/burdenShare)
+	})
+	return burden
+}
