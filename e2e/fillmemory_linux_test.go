@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-var fillMemory = flag.Bool("fill-memory", false, "run the tests that fill the memory of small nodes, which take minutes")
+var fillMemory = flag.Bool("fill-memory", false, "run the slow tests that fill the memory of small nodes")
 
 // startSmall starts a single node with a memory limit in MiB.
 func startSmall(t *testing.T, limit int) (*Processes, *Process) {
