@@ -60,7 +60,7 @@ func TestRenewalsPassBulkWritesOfTheirToken(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey, c.RequestTimeout = signingKey, 4*time.Second })
 	bearer := tokenOf(t, "worker", access.Rate{Requests: 1000})
-	f.do("PUT", "/v1/doc/jobs/1", `{"due":1}`, bearer).want(t, 200, "")
+	f.do("PUT", "/v1/doc/jobs/1", `{"due":1}`, bearer).contains(t, `"revision":1`)
 	request := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/doc", nil)
 	request.Header.Set("Authorization", bearer["Authorization"])
 	sender, err := f.server.router.auth.identify(request)
