@@ -203,12 +203,18 @@ func (c *conn) loadSchema() error {
 	return c.db.Exec("SELECT 1 FROM sqlite_schema WHERE 0")
 }
 
-// These constants are field offsets in SQLite's C structs Db, Schema, HashElem and Vdbe.
+// These constants are field offsets in SQLite's C structs Db, Schema, Hash, HashElem and Vdbe.
 const (
 	databaseSchema = 12 // Db.pSchema
-	schemaTables   = 16 // Schema.tblHash.first
+	schemaTables   = 8  // Schema.tblHash
 	schemaFlags    = 78
 	schemaCache    = 80 // Schema.cache_size
+	hashSize       = 0  // Hash.htsize, the number of buckets
+	hashList       = 4  // Hash.count and Hash.first, which have the layout of a bucket
+	hashBuckets    = 12 // Hash.ht
+	bucketCount    = 0
+	bucketFirst    = 4
+	bucketBytes    = 8
 	elementNext    = 0
 	elementKey     = 12
 	programMasks   = 220 // Vdbe.expmask and the mask that follows it
@@ -231,20 +237,46 @@ func (h *host) schemaIsLoaded() bool {
 // hideSchemaTable renames the schema table in the engine's memory until reveal is called. reveal is
 // idempotent.
 func (h *host) hideSchemaTable() (reveal func()) {
-	h.renameTable(schemaName, hiddenName)
+	h.renameSchemaTable(schemaName, hiddenName)
 	// Look the table up again, because SQLite may have reloaded the schema in the meantime.
-	return func() { h.renameTable(hiddenName, schemaName) }
+	return func() { h.renameSchemaTable(hiddenName, schemaName) }
 }
 
-// renameTable overwrites a table's name in the engine's in-memory schema, if the table exists. from and to
-// must have the same length.
-func (h *host) renameTable(from, to string) {
-	for at := h.follow(dbDatabases, databaseSchema, schemaTables); at != 0; at = h.get32(at + elementNext) {
+// renameSchemaTable overwrites the name of the schema table in the engine's in-memory schema, if it has the name
+// from. from and to must have the same length.
+func (h *host) renameSchemaTable(from, to string) {
+	at, count := h.schemaTableBucket()
+	for range count {
 		if name := h.env.Buf[h.get32(at+elementKey):]; bytes.HasPrefix(name, []byte(from)) {
 			copy(name, to)
 			return
 		}
+		at = h.get32(at + elementNext)
 	}
+}
+
+// schemaTableBucket returns the first element and the length of the hash chain that holds the schema table. The
+// table stays in that chain while it is hidden.
+func (h *host) schemaTableBucket() (first, count uint32) {
+	schema := h.follow(dbDatabases, databaseSchema)
+	if schema == 0 {
+		return 0, 0
+	}
+	tables := schema + schemaTables
+	bucket := tables + hashList // A small schema has no buckets, only one list.
+	if buckets := h.get32(tables + hashBuckets); buckets != 0 {
+		bucket = buckets + nameHash(schemaName)%h.get32(tables+hashSize)*bucketBytes
+	}
+	return h.get32(bucket + bucketFirst), h.get32(bucket + bucketCount)
+}
+
+// nameHash is SQLite's strHash of a C string.
+func nameHash(name string) (hash uint32) {
+	const upperCase, multiplier = 0xdf, 0x9e3779b1
+	for i := 0; name[i] != 0; i++ {
+		hash = (hash + uint32(name[i]&upperCase)) * multiplier
+	}
+	return hash
 }
 
 // keepPlan prevents SQLite from recompiling a statement when new parameter values are bound. The parameter

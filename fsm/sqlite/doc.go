@@ -79,8 +79,9 @@
 //  10. The authorizer sees every table that a statement may write, and every read of a root page (authorize.go;
 //     TestChangesOfCachedStatements, TestRootPageIsHidden). It sees the column that an UPDATE sets just before
 //     the columns of its condition (TestDropMovesRootPages).
-//  11. The schema's list of tables, its flags, and the masks by which a statement is compiled again are at fixed
-//     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites). A statement that SQLite has not
+//  11. The schema's hash of tables, its flags, and the masks by which a statement is compiled again are at fixed
+//     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites). nameHash equals SQLite's
+//     function for that hash (TestSchemaTableAmongManyTables). A statement that SQLite has not
 //     compiled again has a plan for all parameter values (statementcache.go; TestWriteIsPlannedForItsValues).
 //  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
 //     (filehooks.go; TestFileHooks).
