@@ -40,6 +40,7 @@ var faults = []fault{
 	{name: "midway", inject: restartMidway},
 	{name: "drafts", inject: interruptDrafts},
 	{name: "abort", inject: abortStatements},
+	{name: "rush", inject: rush},
 	{name: "pause", inject: pauseNode},
 	{name: "cut", benign: true, inject: network(
 		func(l *link, _ *rand.Rand) { l.Cut = true },

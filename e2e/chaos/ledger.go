@@ -61,6 +61,20 @@ func post(p check.Posting, base *int) object {
 	return object{"sql": sql, "params": []any{p.ID, p.Account, p.Amount, base}}
 }
 
+// postBoth returns the statement that inserts both postings of a transfer.
+func postBoth(postings []check.Posting) object {
+	from, to := postings[0], postings[1]
+	return object{
+		"sql":    "INSERT INTO postings (id, account, amount) VALUES (?, ?, ?), (?, ?, ?)",
+		"params": []any{from.ID, from.Account, from.Amount, to.ID, to.Account, to.Amount},
+	}
+}
+
+// seriesUpdate returns an UPDATE that changes no row, and whose cost is proportional to n.
+func seriesUpdate(n int) object {
+	return object{"sql": "UPDATE accounts SET id = -1 WHERE " + sumOfSeries + " = 0", "params": []any{n}}
+}
+
 // slowStatements returns SQL statements that have no lasting effect, but that a node classifies as slow. A
 // node runs slow statements in the background, rather than while it applies their log entry.
 //
@@ -69,8 +83,7 @@ func post(p check.Posting, base *int) object {
 // that the nodes disagree on whether the UPDATE is slow.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
-		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, ?)) = 0"
-		return []object{{"sql": sql, "params": []any{5_000 + w.random.IntN(55_000)}}}
+		return []object{seriesUpdate(5_000 + w.random.IntN(55_000))}
 	}
 	if w.random.IntN(4) == 0 {
 		return []object{{"sql": "CREATE INDEX passing ON accounts (list)"}, {"sql": "DROP INDEX passing"}}
@@ -83,11 +96,7 @@ func (w *worker) slowStatements() []object {
 func (w *worker) singleTransfer(ctx context.Context) error {
 	postings := w.transfer()
 	op := check.Op{Client: w.id, Call: w.history.Now(), Transaction: &check.Transaction{Postings: postings}}
-	from, to := postings[0], postings[1]
-	statements := []object{{
-		"sql":    "INSERT INTO postings (id, account, amount) VALUES (?, ?, ?), (?, ?, ?)",
-		"params": []any{from.ID, from.Account, from.Amount, to.ID, to.Account, to.Amount},
-	}}
+	statements := []object{postBoth(postings)}
 	if w.random.IntN(2) == 0 {
 		statements = slices.Insert(statements, w.random.IntN(2), w.slowStatements()...)
 	}

@@ -14,6 +14,7 @@
 //	drafts.go                         SQL transactions with drafts, and faults at their requests
 //	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
 //	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
+//	rush.go                           bursts of expensive requests whose callers give up
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
 //	volumes.go, twins.go              volumes that are lost or missing; two processes of one node
 //	cluster.go, member.go, node.go    the nodes; links.go is the network between them

@@ -234,6 +234,9 @@ func (r *run) injectFaults(stop func()) {
 	if !r.failed() {
 		r.fail(r.cluster.waitReady())
 	}
+	if !r.failed() && r.report.Faults["rush"] > 0 {
+		r.fail(each(r.cluster.nodes, (*member).checkServing))
+	}
 }
 
 // nextRound picks a set of faults to inject concurrently. Two of them can hit the same node only if one is

@@ -43,6 +43,8 @@ type workload struct {
 	Coordinated bool
 	// Products is the size of the catalog. Zero disables the catalog's clients.
 	Products int
+	// Series is the length of the longest series that a costly SQL statement adds up.
+	Series int
 }
 
 // worker is a client that sends one request after the other and records the responses.
