@@ -9,6 +9,7 @@
 // A failure is shrunk, and printed as the steps that --replay reads. Package grammar generates them.
 //
 //	run.go, failure.go              the steps of one seed, and how they can fail
+//	rush.go                         concurrent requests whose callers give up
 //	process.go, watchdog.go         a process for each run, and what counts as a hang
 //	primary.go, twin.go             the node, and the second state machine
 //	order.go, rules.go, plain.go    oracles: a naive sort, the rules of tokens, plain SQLite
@@ -34,6 +35,9 @@ import (
 
 // scenes is the number of scenes, or short request sequences, that are generated from each seed.
 const scenes = 120
+
+// Each seed ends with a rush, and with laterScenes scenes that show whether the node has recovered from it.
+const laterScenes = 10
 
 func main() {
 	var err error
@@ -131,6 +135,10 @@ func generate(rules *grammar.Grammar, seed uint64) []grammar.Step {
 	g := rules.Generator(seed)
 	steps := g.Setup()
 	for range scenes {
+		steps = append(steps, g.Scene()...)
+	}
+	steps = append(steps, g.Rush()...)
+	for range laterScenes {
 		steps = append(steps, g.Scene()...)
 	}
 	return steps

@@ -40,14 +40,15 @@ type oracle func(r *runner, req *grammar.Request) (verdict, error)
 
 type verdict func(res *response) error
 
-// runner runs steps sequentially. The exception is a request that waits for the SQL write lock, which stays
-// in flight while later steps run.
+// runner runs steps sequentially. The exceptions are a rush, and a request that waits for the SQL write lock,
+// which stays in flight while later steps run.
 type runner struct {
 	ctx      context.Context
 	primary  *primary
 	twin     *twin
 	session  grammar.Session
 	waiting  []*call
+	rush     *rush // the rush whose requests are being collected, or nil
 	trace    io.Writer
 	watchdog watchdog
 
@@ -101,7 +102,7 @@ func (r *runner) runAll(steps []grammar.Step) error {
 			return err
 		}
 	}
-	return r.checksum()
+	return r.command("checksum")
 }
 
 func (r *runner) step(step grammar.Step) error {
@@ -110,7 +111,10 @@ func (r *runner) step(step grammar.Step) error {
 		return r.command(string(step))
 	}
 	for range step.Times() {
-		if err := r.request(r.session.Request(step)); err != nil {
+		req := r.session.Request(step)
+		if r.rush != nil {
+			r.rush.requests = append(r.rush.requests, req)
+		} else if err := r.request(req); err != nil {
 			return err
 		}
 	}
@@ -119,7 +123,13 @@ func (r *runner) step(step grammar.Step) error {
 
 func (r *runner) command(command string) error {
 	r.watchdog.progress()
+	if err := r.endRush(); err != nil {
+		return err
+	}
 	switch command {
+	case "rush":
+		r.rush = &rush{}
+		return nil
 	case "checksum":
 		return r.checksum()
 	case "twin snapshot":

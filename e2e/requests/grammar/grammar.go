@@ -89,6 +89,9 @@ func (g *Generator) Setup() []Step { return g.steps("setup") }
 // Scene returns the next few steps.
 func (g *Generator) Scene() []Step { return g.steps("scene") }
 
+// Rush returns the steps of a burst of concurrent requests, whose callers give up early.
+func (g *Generator) Rush() []Step { return g.steps("rush") }
+
 func (g *Generator) steps(name string) []Step {
 	g.scene = scene{bound: map[string]string{}}
 	return Steps(g.grammar.rules[name].expand(g))
