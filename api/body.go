@@ -33,6 +33,8 @@ const (
 	// bodyGrowth is the factor by which the buffer of a body grows. A client thus has to send a good part of the
 	// memory that it holds.
 	bodyGrowth = 4
+	// assumedBody is the size for which a body of unknown size reserves memory at first.
+	assumedBody = largeBody + chunkSize
 	// A client that gives up while its request waits goes unnoticed until the body has been read. net/http then
 	// gets leaveNotice to find the connection closed, before any work is spent on the body.
 	leaveNotice = time.Millisecond
@@ -175,7 +177,7 @@ func (b *bodyReader) readPart(r *http.Request) (int, error) {
 func (b *bodyReader) grow(r *http.Request) error {
 	size, expected := int(r.ContentLength), int(r.ContentLength)
 	if size < 0 {
-		size, expected = b.limits.maxBytes, len(b.buf)*bodyGrowth
+		size, expected = b.limits.maxBytes, assumedBody
 	}
 	next := min(size, smallTransfer)
 	if len(b.buf) > smallTransfer {

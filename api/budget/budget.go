@@ -24,7 +24,7 @@ const (
 	// The budget looks at the blocked transfers stallLooks times within the stall time. Counting these looks keeps
 	// the clock out of reads and writes, and a pause of the whole process does not count against any client.
 	stallLooks = 30
-	// An upload that has been found blocked lagLooks times returns the memory that it does not use yet.
+	// An upload that has been found blocked lagLooks times returns most of the memory that it does not use yet.
 	lagLooks = 2
 	// minProgress is the number of bytes that a client must send within the stall time.
 	minProgress = 4 << 10
@@ -49,7 +49,7 @@ type Budget struct {
 	usedUp   atomic.Bool
 
 	mu       sync.Mutex
-	wanted   int64       // the memory that the growing transfers wait for
+	wanted   int64       // the memory that growing transfers wait for as their last step
 	blocked  []*Transfer // the transfers that are reading from their client or writing to it
 	timer    *time.Timer // calls watch
 	watching bool        // whether timer is set
@@ -67,8 +67,8 @@ func New(size int64, stall time.Duration) *Budget {
 	return b
 }
 
-// resize follows the memory limit. It withholds up to half of the budget from the queue for the growing transfers,
-// which would otherwise never find room. The caller holds b.mu.
+// resize follows the memory limit. It withholds up to half of the budget from the queue for b.wanted, which would
+// otherwise never find room. The caller holds b.mu.
 func (b *Budget) resize() {
 	size := b.fixedSize
 	if size <= 0 {
@@ -78,7 +78,7 @@ func (b *Budget) resize() {
 	b.queue.SetCapacity(size - min(b.wanted, size/2))
 }
 
-// want changes the number of growing transfers, and the memory that they wait for.
+// want changes the number of growing transfers, and b.wanted.
 func (b *Budget) want(transfers, bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,11 +171,11 @@ func (b *Budget) look(t *Transfer) {
 		t.client.Interrupt(t.direction) // Another goroutine may have extended the deadline.
 	case t.direction == Sending && t.buffered > t.charged:
 		t.charge(t.buffered)
-	case t.direction == Receiving && t.looks >= lagLooks && t.charged > t.held:
+	case t.direction == Receiving && t.looks >= lagLooks && t.charged > max(t.held, t.kept):
 		if t.stalledLooks >= lagLooks {
 			b.queue.PreferNewest(b.stall / stallLooks)
 		}
-		t.charge(t.held)
+		t.charge(max(t.held, t.kept))
 	}
 }
 

@@ -11,6 +11,9 @@ import (
 const (
 	// A transfer reserves at most 1/aheadShare of the budget for data that has not arrived yet.
 	aheadShare = 8
+	// A slow transfer keeps 1/keptShare of its first reservation. If it kept less, the budget could fill up with
+	// transfers that have begun and cannot go on.
+	keptShare = 4
 	// maxRenewals limits how often the timeout of a wait starts anew because stalled transfers were ended.
 	maxRenewals = 10
 )
@@ -47,6 +50,7 @@ type Transfer struct {
 	overdraft    chan struct{} // the overdraft that the transfer holds, or nil
 	charged      int64         // the weight of grant
 	held         int64         // the part of charged that the request has declared to use
+	kept         int64         // the part of charged that a slow transfer keeps even if it does not use it yet
 	buffered     int64         // the memory that the blocked write keeps in use
 	index        int           // the position in Budget.blocked
 	direction    Direction
@@ -84,7 +88,7 @@ func (t *Transfer) TryHold(n, expected int64) bool {
 	switch {
 	case n <= t.charged:
 	case t.grant != nil || t.Urgent:
-		if !t.tryGrow(n) {
+		if !t.tryGrow(n, expected == 0) {
 			return false
 		}
 	default:
@@ -92,14 +96,15 @@ func (t *Transfer) TryHold(n, expected int64) bool {
 		if t.grant = t.budget.queue.TryAcquire(weight); t.grant == nil {
 			return false
 		}
-		t.charged = weight
+		t.charged, t.kept = weight, weight/keptShare
 	}
 	t.held = n
 	return true
 }
 
 // Hold waits until the transfer may hold n bytes in all. expected is what it will probably need in the end. That
-// much is reserved at first, so that a transfer with a fast client waits only once.
+// much is reserved at first, so that a transfer with a fast client waits only once. It is zero if n is
+// the last step, which needs no more data from the client. Such a step goes first.
 //
 // The timeout does not run out while stalled transfers are being ended. All errors are fault.Overloaded. The transfer
 // must be released before ctx ends, unless the caller has given up.
@@ -113,7 +118,7 @@ func (t *Transfer) Hold(ctx context.Context, n, expected int64, timeout time.Dur
 	go t.budget.expire(cancel, timeout, done)
 	var err error
 	if t.grant != nil || t.Urgent {
-		err = t.grow(waitCtx, n)
+		err = t.grow(waitCtx, n, expected == 0)
 		cancel()
 	} else {
 		err = t.acquire(waitCtx, t.firstWeight(n, expected))
@@ -151,17 +156,20 @@ func (t *Transfer) firstWeight(n, expected int64) int64 {
 
 func (t *Transfer) acquire(ctx context.Context, weight int64) (err error) {
 	if t.grant, err = t.budget.queue.Acquire(ctx, weight); err == nil {
-		t.charged = weight
+		t.charged, t.kept = weight, weight/keptShare
 	}
 	return err
 }
 
 // tryGrow raises the charge to n if there is room. It passes the waiters, because a transfer that has begun frees its
 // memory only by finishing.
-func (t *Transfer) tryGrow(n int64) bool {
+func (t *Transfer) tryGrow(n int64, last bool) bool {
 	t.budget.mu.Lock()
 	defer t.budget.mu.Unlock()
 	stats := t.budget.Stats()
+	if !last {
+		stats.Used += t.budget.wanted
+	}
 	if t.overdraft == nil && stats.Used-t.charged+n > stats.Capacity {
 		return false
 	}
@@ -170,18 +178,21 @@ func (t *Transfer) tryGrow(n int64) bool {
 }
 
 // grow waits for room or for the overdraft, and raises the charge to n.
-func (t *Transfer) grow(ctx context.Context, n int64) error {
+func (t *Transfer) grow(ctx context.Context, n int64, last bool) error {
 	b := t.budget
 	overdraft := b.overdraft
 	if t.Urgent {
 		overdraft = b.urgentOverdraft
 	}
-	missing := n - t.charged
+	var missing int64
+	if last {
+		missing = n - t.charged
+	}
 	b.want(1, missing)
 	defer b.want(-1, -missing)
 	retry := time.NewTicker(b.stall / stallLooks)
 	defer retry.Stop()
-	for !t.tryGrow(n) {
+	for !t.tryGrow(n, last) {
 		select {
 		case overdraft <- struct{}{}:
 			t.overdraft = overdraft
