@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -228,10 +229,12 @@ func TestStalledStreamsAreEnded(t *testing.T) {
 	}
 }
 
+type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
 // http2Client returns a client that sends all requests over one connection. dial may wrap that connection.
-func http2Client(t *testing.T, window int, dial func(network, addr string) (net.Conn, error)) *http.Client {
+func http2Client(t *testing.T, window int, dial dialFunc) *http.Client {
 	transport := &http.Transport{
-		Protocols: new(http.Protocols), MaxConnsPerHost: 1, DisableCompression: true, Dial: dial,
+		Protocols: new(http.Protocols), MaxConnsPerHost: 1, DisableCompression: true, DialContext: dial,
 		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: window},
 	}
 	transport.Protocols.SetUnencryptedHTTP2(true)
@@ -290,7 +293,7 @@ func TestStalledHTTP2Connection(t *testing.T) {
 	for i := range 8 {
 		f.putDirectly(fmt.Sprint("k", i), valueOfSize(1e6))
 	}
-	client := http2Client(t, 16<<20, func(network, addr string) (net.Conn, error) {
+	client := http2Client(t, 16<<20, func(_ context.Context, network, addr string) (net.Conn, error) {
 		c, err := net.Dial(network, addr)
 		return &deafConn{c, 50_000, t.Context().Done()}, err
 	})

@@ -78,6 +78,10 @@ func (b *Budget) resize() {
 	b.queue.SetCapacity(size - min(b.wanted, size/2))
 }
 
+// headroom returns the memory that a transfer must leave free if it grows while it still depends on its client. It
+// suffices for the last steps of other transfers, and for one more transfer to begin. The caller holds b.mu.
+func (b *Budget) headroom() int64 { return b.wanted + b.capacity.Load()/aheadShare }
+
 // want changes the number of growing transfers, and b.wanted.
 func (b *Budget) want(transfers, bytes int64) {
 	b.mu.Lock()
@@ -149,7 +153,7 @@ func (b *Budget) watch() {
 		if usedUp && !t.ended && t.stalledLooks > stallLooks {
 			b.end(t)
 		}
-		if stats.Used <= stats.Capacity {
+		if stats.Used+b.headroom() <= stats.Capacity {
 			t.Yield() // A slow transfer must not keep an overdraft that it no longer needs.
 		}
 	}

@@ -168,7 +168,7 @@ func (t *Transfer) tryGrow(n int64, last bool) bool {
 	defer t.budget.mu.Unlock()
 	stats := t.budget.Stats()
 	if !last {
-		stats.Used += t.budget.wanted
+		stats.Used += t.budget.headroom()
 	}
 	if t.overdraft == nil && stats.Used-t.charged+n > stats.Capacity {
 		return false
