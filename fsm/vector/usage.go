@@ -10,7 +10,7 @@ import (
 const (
 	idBytes         = 40   // an entry of data.ids
 	deadlineBytes   = 48   // an entry of collection.deadlines
-	collectionBytes = 2500 // a collection without rows, with its file and its directory
+	collectionBytes = 2100 // a collection without rows, with its file and its directory
 	linkBytes       = 150  // the links of a node in a graph
 )
 
