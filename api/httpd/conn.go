@@ -20,6 +20,7 @@ type listener struct {
 
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
+	l.limiter.awaitRoom()
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err // net/http retries if the process is out of file descriptors.

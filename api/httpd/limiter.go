@@ -16,6 +16,10 @@ const (
 	// pendingGrace is how long a new connection has to send its first request before it may be evicted to
 	// make room for another client.
 	pendingGrace = time.Second
+	// burstGrace is the same while there are maxPending such connections. Further connections wait in the
+	// listener's backlog meanwhile. It is short, because it also limits the rate at which a node accepts connections
+	// while it is flooded with silent ones.
+	burstGrace = pendingGrace / 4
 )
 
 // limiter limits the number of connections, because each uses a file descriptor. At the limit, a new
@@ -56,6 +60,20 @@ type slot struct {
 	// The following fields are atomic, because handlers read them without holding limiter.mu.
 	spare    atomic.Bool // whether the connection is a spare, which does not count against maxClients
 	released atomic.Bool // whether the connection is closed, or about to be
+}
+
+// awaitRoom waits until a new connection would not evict a connection that has had no time to send its request. A
+// busy node accepts a burst of connections faster than it reads from them.
+func (l *limiter) awaitRoom() {
+	for l.crowded() {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func (l *limiter) crowded() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pending.Len() >= maxPending && time.Since(oldest(&l.pending).accepted) < burstGrace
 }
 
 // acquire returns a slot for a new connection. It may close another connection.

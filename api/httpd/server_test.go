@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -157,6 +158,25 @@ func TestManyPendingConns(t *testing.T) {
 	if n := f.limiter.pending.Len(); n > maxPending {
 		t.Errorf("%d pending connections", n)
 	}
+}
+
+// TestBurstOfConns checks that connections which arrive together get time to send their requests.
+func TestBurstOfConns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l limiter
+		var slots []*slot
+		for range 3 * maxPending {
+			l.awaitRoom()
+			s := l.acquire(io.NopCloser(nil))
+			slots = append(slots, s)
+			time.AfterFunc(burstGrace/2, func() { l.setState(s, http.StateActive) })
+		}
+		for i, s := range slots {
+			if s.released.Load() {
+				t.Fatalf("connection %d of a burst was evicted", i)
+			}
+		}
+	})
 }
 
 // TestDisconnectCancelsRequest checks that a waiting handler returns when its client disconnects.
