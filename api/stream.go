@@ -131,6 +131,7 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 	ctx, release := snapshot.UntilBurden(ctx)
 	defer release()
 	defer afterDone(ctx, s.out.w.interrupt)()
+	defer s.out.within(ctx)()
 	s.seek(snapshot.Offset)
 	defer s.out.w.keepPending(snapshotBytes)()
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)

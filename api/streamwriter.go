@@ -27,6 +27,13 @@ type eventWriter struct {
 	extended  time.Time // the time when the write deadline was last extended
 }
 
+// within makes waits for the token's byte rate end with ctx, until restore is called.
+func (ew *eventWriter) within(ctx context.Context) (restore func()) {
+	outer := ew.ctx
+	ew.ctx = ctx
+	return func() { ew.ctx = outer }
+}
+
 // write writes b, which must consist of whole events, as soon as the token's byte rate allows it.
 func (ew *eventWriter) write(b []byte) error {
 	if len(b) == 0 {

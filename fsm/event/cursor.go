@@ -78,6 +78,9 @@ func (l *Log) TransactionEnd(ctx context.Context, offset uint64, pacer Pacer) (u
 			return 0, err
 		}
 		defer pacer.Rest()
+		if offset >= l.Head() {
+			return 0, nil // The log was truncated during the wait. Do not keep the turn until it grows again.
+		}
 	}
 	b, err := c.Next(ctx, 1)
 	if err != nil || b.Gap != nil || spanOf(b.Events[0]).first > offset {
