@@ -130,8 +130,8 @@ var floorPlan = map[string][]string{
 	"internal/watermark": {},
 
 	"node": {
-		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/sqlite",
-		"fsm/sqlite/syntax", "fsm/sqltx", "fsm/state", "fsm/vector", "internal/admission", "internal/durable",
+		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/search",
+		"fsm/sqlite", "fsm/sqlite/syntax", "fsm/sqltx", "fsm/state", "fsm/vector", "internal/admission", "internal/durable",
 		"internal/fault", "internal/task", "node/backup", "node/cluster", "node/host", "node/integrity", "node/reserve", "replication",
 		"replication/failpoint", "replication/write",
 	},
