@@ -64,6 +64,18 @@ func (n *Node) Queues() map[string]QueueStats {
 	}
 }
 
+// waitingBytes estimates the memory of the requests that wait in the queues.
+func (n *Node) waitingBytes() (bytes uint64) {
+	for _, q := range n.Queues() {
+		bytes += uint64(q.Waiting) * admission.WaiterBytes
+	}
+	return bytes
+}
+
+// CheckSearchRoom returns the error that a search would get because too many reads wait. Refusing a search before it
+// is decoded leaves more time for the searches that are served.
+func (n *Node) CheckSearchRoom() error { return n.gates.reads.CheckRoom() }
+
 // awaitTurn waits until a request may search the data. The search must use the turn as its context, and must end
 // it. The wait is not charged to m, which may be nil.
 func (n *Node) awaitTurn(ctx context.Context, m Meter) (*admission.Turn, error) {

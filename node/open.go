@@ -324,7 +324,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	}
 	n.Reserves = reserve.New(reserve.Config{
 		Store: store, Replica: replica, Members: members, Disk: b.disk, Memory: b.memory, Logger: log,
-		Rebuilder: b.rebuilder, Checksum: n.Checksum, OnMeasured: n.bounds.observe, InMemory: cfg.Dir == "",
+		Rebuilder: b.rebuilder, Checksum: n.Checksum, OnMeasured: n.bounds.observe, WaitingBytes: n.waitingBytes, InMemory: cfg.Dir == "",
 	})
 	n.Integrity = integrity.NewMonitor(integrity.Config{
 		Store: store, Replica: replica, Members: members, Rebuilder: b.rebuilder, Logger: log,

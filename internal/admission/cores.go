@@ -70,6 +70,9 @@ type Turn struct {
 // Enter waits for a slot. The caller must call End on the result. The errors are those of Queue.Acquire.
 func (c *Cores) Enter(ctx context.Context) (*Turn, error) { return c.enter(ctx, true) }
 
+// CheckRoom is Queue.CheckRoom for the queue of c.
+func (c *Cores) CheckRoom() error { return c.queue.CheckRoom() }
+
 // Await is like Enter, but is never refused.
 func (c *Cores) Await(ctx context.Context) (*Turn, error) { return c.enter(ctx, false) }
 

@@ -15,8 +15,9 @@ const (
 	// waiterShare is how many callers must have given up recently for each caller that still waits, before anybody
 	// is refused. It protects a long queue of patient callers when a few other callers leave at the same moment.
 	waiterShare = 1.0 / 4
-	// memory is how long a queue keeps its changed order after many callers have given up. It then tries the order
-	// of arrival again, because the changed order itself makes the callers give up that it passes over.
+	// memory is how long a queue keeps its changed order after many callers have given up. Unless it has failed most
+	// of its callers meanwhile, it then tries the order of arrival again, because the changed order itself makes
+	// some callers give up.
 	memory = 5 * time.Second
 )
 
@@ -26,14 +27,22 @@ type patience struct {
 	// decay exponentially, and were last decayed at the time in decayed.
 	losses, answers float64
 	decayed         time.Time
-	shortUntil      time.Time // the time until which isShort returns true
+
+	// shortUntil is the end of the current period in which patience counts as short, or zero outside such periods.
+	// failed is the number of callers that gave up or were refused in that period, minus the number served.
+	shortUntil time.Time
+	failed     int
 
 	// usual is the moving average of the waits after which callers gave up, and longest is the longest such wait.
 	usual, longest time.Duration
 	longestAt      time.Time
 }
 
-func (p *patience) decay(now time.Time) {
+// advance brings p up to the given time.
+func (p *patience) advance(now time.Time) {
+	if !p.shortUntil.IsZero() && !p.isShort(now) {
+		p.endPeriod(now)
+	}
 	elapsed := now.Sub(p.decayed)
 	if elapsed < horizon/100 {
 		return
@@ -44,19 +53,37 @@ func (p *patience) decay(now time.Time) {
 	p.decayed = now
 }
 
-// noteAnswer records that a caller was served or refused.
-func (p *patience) noteAnswer() { p.answers++ }
+// endPeriod ends a period of short patience, and begins another one if the overload clearly goes on.
+func (p *patience) endPeriod(now time.Time) {
+	if p.failed > 0 && now.Sub(p.shortUntil) < horizon {
+		p.beginPeriod(now)
+		return
+	}
+	p.shortUntil = time.Time{}
+	p.losses = 0 // These callers may have left because of the changed order.
+}
+
+func (p *patience) beginPeriod(now time.Time) { p.shortUntil, p.failed = now.Add(memory), 0 }
+
+// noteSuccess records that a caller was served.
+func (p *patience) noteSuccess() {
+	p.answers++
+	p.failed--
+}
+
+// noteRefusal records that a caller was refused.
+func (p *patience) noteRefusal() {
+	p.answers++
+	p.failed++
+}
 
 // noteLoss records that a caller has given up.
 func (p *patience) noteLoss(now time.Time) {
-	p.decay(now)
-	if p.shortUntil.IsZero() || p.isShort(now) {
-		p.losses++
-	} else {
-		p.losses, p.shortUntil = 1, time.Time{} // The earlier callers may have left because of the changed order.
-	}
+	p.advance(now)
+	p.losses++
+	p.failed++
 	if p.shortUntil.IsZero() && p.manyLeave() {
-		p.shortUntil = now.Add(memory)
+		p.beginPeriod(now)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -20,8 +21,13 @@ import (
 const (
 	// MinWait is the time that a caller may always wait before it is refused.
 	MinWait = 500 * time.Millisecond
-	// maxWaiting is the number of waiters at which a queue is full.
-	maxWaiting = 16384
+	// WaiterBytes is about the heap memory of a waiting request, with its connection and its decoded body.
+	WaiterBytes = 32 << 10
+	// A queue is full when its waiters take 1/waitingShare of the process's memory limit, but it has room for
+	// minWaiting to maxWaiting callers.
+	waitingShare = 8
+	minWaiting   = 1280
+	maxWaiting   = 16384
 )
 
 // Queue is a weighted semaphore that keeps doing useful work under overload. It is safe for concurrent use.
@@ -108,6 +114,14 @@ func (q *Queue) TryAcquire(weight int64) *Grant {
 	return q.tryAcquire(weight)
 }
 
+// CheckRoom returns the error of Acquire if the queue is full. It lets a caller refuse a request before any work is
+// spent on it.
+func (q *Queue) CheckRoom() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.checkRoom()
+}
+
 // Take grants the given weight at once, even if that exceeds the capacity. It accounts for a resource that is
 // already in use.
 func (q *Queue) Take(weight int64) *Grant {
@@ -131,12 +145,13 @@ func (q *Queue) acquire(ctx context.Context, weight int64, refusable bool) (*Gra
 		q.mu.Unlock()
 		return g, nil
 	}
-	w := &waiter{weight: weight, arrived: time.Now(), refusable: refusable, done: make(chan struct{})}
-	if refusable && q.full(w.arrived) {
-		q.stats.Refused++
-		q.mu.Unlock()
-		return nil, q.errRefused()
+	if refusable {
+		if err := q.checkRoom(); err != nil {
+			q.mu.Unlock()
+			return nil, err
+		}
 	}
+	w := &waiter{weight: weight, arrived: time.Now(), refusable: refusable, done: make(chan struct{})}
 	w.append(&q.fresh)
 	q.serve(w.arrived)
 	q.mu.Unlock()
@@ -204,7 +219,7 @@ func (g *Grant) Release() {
 	if callerLeft {
 		q.noteLateLoss(g.waiter)
 	} else {
-		q.patience.noteAnswer()
+		q.patience.noteSuccess()
 	}
 	if q.waiting() > 0 {
 		q.serve(time.Now())
@@ -231,7 +246,7 @@ func (g *Grant) Resize(weight int64) {
 func (q *Queue) noteLateLoss(w *waiter) {
 	now := time.Now()
 	if w.granted.Sub(w.arrived) < now.Sub(w.granted) {
-		q.patience.noteAnswer()
+		q.patience.noteSuccess()
 		return
 	}
 	// A client that leaves before its body is read goes unnoticed until it is served. If it was served because it
@@ -260,14 +275,14 @@ func (q *Queue) noteLoss(now time.Time) {
 			w.remove()
 			close(w.done)
 			q.stats.Refused++
-			q.patience.noteAnswer()
+			q.patience.noteRefusal()
 		}
 	}
 }
 
 // serve grants capacity to waiters until the next waiter does not fit.
 func (q *Queue) serve(now time.Time) {
-	q.patience.decay(now)
+	q.patience.advance(now)
 	q.markOverdue(now)
 	for {
 		w, outlasted := q.next(now)
@@ -322,8 +337,20 @@ func (q *Queue) oldest() *waiter {
 func (q *Queue) waiting() int           { return q.fresh.Len() + q.overdue.Len() }
 func (q *Queue) fits(weight int64) bool { return q.used == 0 || q.used+weight <= q.capacity }
 
-func (q *Queue) full(now time.Time) bool {
-	return q.waiting() >= maxWaiting && now.Sub(q.oldest().arrived) >= MinWait
+func (q *Queue) checkRoom() error {
+	if !q.full() {
+		return nil
+	}
+	q.stats.Refused++
+	return q.errRefused()
+}
+
+func (q *Queue) full() bool {
+	waiting := int64(q.waiting())
+	if waiting < minWaiting || time.Since(q.oldest().arrived) < MinWait {
+		return false
+	}
+	return waiting >= min(debug.SetMemoryLimit(-1)/waitingShare/WaiterBytes, maxWaiting)
 }
 
 func (w *waiter) append(l *list.List) { w.list, w.element = l, l.PushBack(w) }

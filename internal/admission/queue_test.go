@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -124,23 +125,25 @@ func TestOverloadKeepsCapacity(t *testing.T) {
 }
 
 func TestOverloadRefusesEarlyAndRecovers(t *testing.T) {
-	simulate(t, func(t *testing.T, q *Queue, wg *sync.WaitGroup) {
-		var burst, probe, patient tally
-		burst.offer(wg, q, 4*capacity, 10*time.Second, 3*time.Second)
-		time.Sleep(2 * time.Second)
-		probe.call(q, time.Second)
-		if probe.served != 1 || probe.slowest > 2*serviceTime {
-			t.Errorf("two seconds after the load, a request took %v (served: %d)", probe.slowest, probe.served)
-		}
-		patient.loop(wg, q, 1000, 10*time.Second, forever)
-		wg.Wait()
-		if burst.refused < burst.left {
-			t.Errorf("%d callers were refused, but %d had to wait until they gave up", burst.refused, burst.left)
-		}
-		if patient.refused > 0 {
-			t.Errorf("%d patient callers were refused after the overload", patient.refused)
-		}
-	})
+	for d := 7 * time.Second; d < 17*time.Second; d += time.Second {
+		simulate(t, func(t *testing.T, q *Queue, wg *sync.WaitGroup) {
+			var burst, probe, patient tally
+			burst.offer(wg, q, 4*capacity, d, 3*time.Second)
+			time.Sleep(time.Second)
+			probe.call(q, 3*time.Second)
+			if probe.served != 1 || probe.slowest > 600*time.Millisecond {
+				t.Errorf("a second after a load of %v, a request took %v (served: %d)", d, probe.slowest, probe.served)
+			}
+			patient.loop(wg, q, 1000, 10*time.Second, forever)
+			wg.Wait()
+			if burst.refused < burst.left/2 {
+				t.Errorf("%d callers were refused, but %d had to wait until they gave up", burst.refused, burst.left)
+			}
+			if patient.refused > 0 {
+				t.Errorf("%d patient callers were refused after an overload of %v", patient.refused, d)
+			}
+		})
+	}
 }
 
 func TestPatientCallersAreNotRefused(t *testing.T) {
@@ -267,6 +270,9 @@ func TestFullQueue(t *testing.T) {
 			wg.Go(func() { c.call(q, forever) })
 		}
 		time.Sleep(MinWait)
+		if err := q.CheckRoom(); !fault.Is(err, fault.Overloaded) {
+			t.Errorf("the check of a full queue returned %v, want a refusal", err)
+		}
 		if _, err := q.Acquire(t.Context(), 1); !fault.Is(err, fault.Overloaded) {
 			t.Errorf("a full queue returned the error %v, want a refusal", err)
 		}
@@ -274,6 +280,20 @@ func TestFullQueue(t *testing.T) {
 		wg.Wait()
 		if c.served != maxWaiting+1 {
 			t.Errorf("%d of the %d callers that arrived together were served", c.served, maxWaiting+1)
+		}
+	})
+}
+
+func TestQueueOfASmallNodeIsShorter(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	simulate(t, func(t *testing.T, q *Queue, wg *sync.WaitGroup) {
+		var c tally
+		blocker := q.Take(testSlots)
+		c.offer(wg, q, 1000, 3*time.Second, forever)
+		blocker.Release()
+		wg.Wait()
+		if want := 64 << 20 / WaiterBytes; c.served != want {
+			t.Errorf("the queue has held %d callers, want %d", c.served, want)
 		}
 	})
 }

@@ -52,13 +52,14 @@ const (
 type Memory struct {
 	probe   func() (live, limit uint64)
 	total   func() uint64
-	live    atomic.Uint64 // bytes in use, without garbage and cached indexes
+	live    atomic.Uint64 // bytes in use, without garbage, cached indexes and waiting requests
 	offHeap atomic.Uint64 // the bytes in use outside of Go's heap
 	limit   atomic.Uint64 // the limit in bytes, or zero for no limit
 	level   atomic.Pointer[level]
 
 	heap     uint64 // bytes in use in Go's heap, at the last garbage collection
 	indexes  uint64 // heap bytes used by cached indexes
+	waiting  uint64 // heap bytes used by waiting requests
 	budgeted uint64 // the value of heap when ForVectors last computed a budget
 	vectors  int64  // the current memory budget for vectors, in bytes
 }
@@ -169,21 +170,25 @@ func (m *Memory) Check() Check {
 type Held struct {
 	OffHeap uint64 // data outside of the heap, which the runtime's limit does not cover
 	Indexes uint64 // cached indexes
+	// Waiting is the memory of the requests that wait for their admission. It comes from the reserve. If it displaced
+	// the indexes, an overload would make each request more expensive.
+	Waiting uint64
 }
 
 // Measure measures the memory in use.
 func (m *Memory) Measure(held Held) {
 	heap, limit := m.probe()
-	// The heap size changes only at a garbage collection. Update the size of the indexes only then, so that it
-	// stays consistent with the heap size.
+	// The heap size changes only at a garbage collection. Update the sizes of its parts only then, so that they
+	// stay consistent with the heap size.
 	if heap != m.heap {
 		m.heap, m.indexes = heap, min(held.Indexes, heap)
+		m.waiting = min(held.Waiting, limit/8, heap-m.indexes)
 	}
 	if limit > 0 {
 		limit += held.OffHeap
 	}
 	m.offHeap.Store(held.OffHeap)
-	m.live.Store(heap - m.indexes + held.OffHeap)
+	m.live.Store(heap - m.indexes - m.waiting + held.OffHeap)
 	m.limit.Store(limit)
 }
 
@@ -193,7 +198,8 @@ func (m *Memory) Usage() (live, limit uint64) { return m.live.Load(), m.limit.Lo
 // Limit returns the bytes that the process may use, or 0 if that is unknown.
 func (m *Memory) Limit() uint64 { return m.limit.Load() }
 
-// Total returns the bytes in use at the last measurement. Unlike Usage, it includes the cached indexes.
+// Total returns the bytes in use at the last measurement. Unlike Usage, it includes the cached indexes
+// and the waiting requests.
 func (m *Memory) Total() int64 { return int64(m.heap + m.offHeap.Load()) }
 
 // heapUsage is like Usage, but leaves out the memory outside of Go's heap.

@@ -33,6 +33,20 @@ func TestMemoryForVectors(t *testing.T) {
 	}
 }
 
+// An overload must not evict the indexes, because that would make each request more expensive.
+func TestWaitingRequestsDisplaceNoCache(t *testing.T) {
+	const mib = 1 << 20
+	live := uint64(500 * mib)
+	m := NewMemory(func() (uint64, uint64) { return live, 1000 * mib }, nil)
+	m.Measure(Held{})
+	before := m.ForCaches()
+	live += 100 * mib
+	m.Measure(Held{Waiting: 100 * mib})
+	if after := m.ForCaches(); after != before {
+		t.Errorf("waiting requests have changed the room for caches from %d to %d MiB", before/mib, after/mib)
+	}
+}
+
 // TestMemoryOutsideTheHeap checks that data outside of the heap needs no reserve, but reduces the memory that is left
 // for the heap, and that running SQL queries do not.
 func TestMemoryOutsideTheHeap(t *testing.T) {

@@ -31,9 +31,10 @@ const (
 
 // caches sets the memory limits of the store's caches. Its methods are called by Reserves.Run.
 type caches struct {
-	memory *host.Memory
-	store  *fsm.FSM
-	log    *slog.Logger
+	memory  *host.Memory
+	store   *fsm.FSM
+	log     *slog.Logger
+	waiting func() uint64 // Config.WaitingBytes
 
 	offHeap uint64          // bytes of vectors outside of Go's heap, as of the last call of balance
 	nextGC  <-chan struct{} // closed after the next garbage collection
@@ -43,7 +44,9 @@ type caches struct {
 func (c *caches) limit() {
 	var forUpdates int64
 	c.store.View(func(v *fsm.View) { forUpdates = v.State.IndexMemory() })
-	c.memory.Measure(host.Held{OffHeap: c.offHeap, Indexes: uint64(c.store.Cache().Stats().Bytes + forUpdates)})
+	c.memory.Measure(host.Held{
+		OffHeap: c.offHeap, Indexes: uint64(c.store.Cache().Stats().Bytes + forUpdates), Waiting: c.waiting(),
+	})
 	budget := max(c.memory.ForCaches()-forUpdates, 0)
 	c.store.Cache().SetLimit(budget)
 	c.store.Events().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))

@@ -135,6 +135,8 @@ type Config struct {
 	// Checksum is called only for its side effect of appending a log entry, because Raft takes a snapshot only
 	// if the log has a new entry.
 	Checksum func(context.Context) (fsm.Checksum, error)
+	// WaitingBytes returns the memory of the requests that wait for their admission.
+	WaitingBytes func() uint64
 	// OnMeasured is called after each measurement. Its argument is nil unless this node has polled the
 	// members.
 	OnMeasured func([]replication.MemberStatus)
@@ -158,7 +160,7 @@ type Reserves struct {
 func New(cfg Config) *Reserves {
 	return &Reserves{
 		cfg:     cfg,
-		caches:  caches{memory: cfg.Memory, store: cfg.Store, log: cfg.Logger},
+		caches:  caches{memory: cfg.Memory, store: cfg.Store, log: cfg.Logger, waiting: cfg.WaitingBytes},
 		sources: memorySources{store: cfg.Store, replica: cfg.Replica},
 
 		overdrawn: task.NewSignal(),

@@ -155,7 +155,7 @@ func compareWithHeap(t *testing.T, fill func(f *filler)) {
 	defer store.Close()
 	const limit = 1 << 40
 	full := host.NewMemory(func() (uint64, uint64) { return limit, limit }, nil)
-	r := New(Config{Store: store, Memory: full, Logger: slog.New(slog.DiscardHandler)})
+	r := New(Config{Store: store, Memory: full, Logger: slog.New(slog.DiscardHandler), WaitingBytes: func() uint64 { return 0 }})
 	f := &filler{T: t, store: store}
 	// settle writes enough to allocate the buffers that do not depend on the data, and to replace their content.
 	settle := func() {
