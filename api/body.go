@@ -8,6 +8,7 @@ import (
 	"mime"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -233,6 +234,9 @@ func (b *bodyReader) reserveCopies(r *http.Request, size int) error {
 	b.w.setReadDeadline(time.Time{})
 	b.w.bodyBytes = int64(size * bodyCopies)
 	b.w.transfer.Take(b.w.bodyBytes) // Return what was reserved for a longer body.
+	if b.w.transfer.Urgent {
+		b.w.transfer.Yield() // The request may have to wait for the write lock, whose holder may need the overdraft.
+	}
 	return nil
 }
 
@@ -268,12 +272,15 @@ func (b *bodyReader) awaitMemory(ctx context.Context, n, expected int64) error {
 	return err
 }
 
+// batonMember matches the member by which a Hrana request continues an earlier request.
+var batonMember = regexp.MustCompile(`"baton"\s*:\s*"`)
+
 // continuesTransaction guesses from the start of its body whether r belongs to an SQL transaction. Such a request
 // must not queue for memory behind the writes that wait for its lock. A wrong guess only changes the order.
 func continuesTransaction(r *http.Request, start []byte) bool {
 	start = start[:min(len(start), smallTransfer)]
 	if isHrana(r.URL.Path) {
-		return bytes.Contains(start, []byte(`"baton":"`))
+		return batonMember.Match(start)
 	}
 	return strings.HasPrefix(r.URL.Path, "/v1/sql/") &&
 		(r.Header[stepHeader] != nil || bytes.Contains(start, []byte(`"transaction"`)))

@@ -30,6 +30,9 @@ func (r *request) handle(w *response) error {
 		return err
 	}
 	w.forget()
+	if w.meter != nil {
+		w.meter.EndScan() // The wait must neither hold the token's slot nor count as its scan time.
+	}
 	if err := r.body.awaitMemory(r.Context(), w.needed, 0); err != nil {
 		return err
 	}

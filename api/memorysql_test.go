@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
@@ -59,4 +60,18 @@ func TestWritesAreNotRepeatedForMemory(t *testing.T) {
 	tx.query("SELECT a FROM t").has(t, 200, `1000xx"`)
 	tx.must("INSERT INTO t VALUES ('" + strings.Repeat("y", 100_000) + "')")
 	tx.end("commit").has(t, 200, `"ok":true`)
+}
+
+// A transaction that waits for the write lock must not keep the lock's holder from sending a large body.
+func TestLockHolderPassesAWaitingTransaction(t *testing.T) {
+	f := newLargeTableFixture(t)
+	f.occupyBudget()
+	insert := "INSERT INTO t VALUES ('" + strings.Repeat("y", 100_000) + "')"
+	holder, waiter := f.begin(`{"timeout_ms":60000}`), f.begin(`{"mode":"deferred","timeout_ms":60000}`)
+	var wg sync.WaitGroup
+	wg.Go(func() { waiter.must(insert) })
+	testenv.Until(t, func() bool { return f.node.SQL.Transactions().Waiting == 1 })
+	holder.must(insert)
+	holder.end("commit").has(t, 200, `"ok":true`)
+	wg.Wait()
 }
