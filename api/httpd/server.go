@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -17,12 +18,16 @@ import (
 const (
 	headerTimeout = 10 * time.Second // the time allowed for receiving a request header
 	idleTimeout   = 2 * time.Minute  // the time that a connection may be idle between requests
-
-	// The body of an HTTP/2 request that waits for its turn fills the stream's window. So that window is small, and
-	// the window of the connection covers all streams: the waiting requests must not hold up the other ones.
-	maxStreams   = 250
-	streamWindow = 128 << 10
+	maxStreams    = 250              // the number of concurrent HTTP/2 requests on a connection
 )
+
+// streamWindow returns the flow-control window of an HTTP/2 request. The body of a request that waits for memory
+// fills that window. The window therefore follows the memory limit, so that the windows of a full queue take about a
+// quarter of the memory.
+func streamWindow() int {
+	const smallest, largest, share = 64 << 10, 1 << 20, 64 << 10
+	return int(min(max(debug.SetMemoryLimit(-1)/share, smallest), largest))
+}
 
 // Config holds the settings of a Server.
 type Config struct {
@@ -60,9 +65,10 @@ func New(cfg Config) *Server {
 	return &Server{limiter: limiter, errorResponse: cfg.ErrorResponse, http: &http.Server{
 		Protocols: protocols,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams:          maxStreams,
-			MaxReceiveBufferPerStream:     streamWindow,
-			MaxReceiveBufferPerConnection: maxStreams * streamWindow,
+			MaxConcurrentStreams:      maxStreams,
+			MaxReceiveBufferPerStream: streamWindow(),
+			// The window of the connection covers all streams, so that waiting requests do not hold up the others.
+			MaxReceiveBufferPerConnection: maxStreams * streamWindow(),
 		},
 		Handler:           cfg.Handler,
 		ReadHeaderTimeout: headerTimeout,
