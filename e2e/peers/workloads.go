@@ -130,7 +130,7 @@ func textSearches() (setup, measured []request) {
 	setup = putDocuments(texts, func(i int) string { return fmt.Sprintf(`{"text":%q}`, generator.Text(i)) })
 	return setup, series(variants, func(i int) request {
 		words := series(questions, func(j int) string { return generator.Question(i*questions + j) })
-		return post("/v1/doc/items/search", `{"text":%q,"limit":10,"highlight":true}`, strings.Join(words, " "))
+		return post("/v1/doc/items/search", `{"text":%q,"limit":50,"highlight":true}`, strings.Join(words, " "))
 	})
 }
 
