@@ -66,12 +66,12 @@ func TestWritesAreNotRepeatedForMemory(t *testing.T) {
 func TestLockHolderPassesAWaitingTransaction(t *testing.T) {
 	f := newLargeTableFixture(t)
 	f.occupyBudget()
-	insert := "INSERT INTO t VALUES ('" + strings.Repeat("y", 100_000) + "')"
+	insert := func(s string) string { return "INSERT INTO t VALUES ('" + strings.Repeat(s, 100_000) + "')" }
 	holder, waiter := f.begin(`{"timeout_ms":60000}`), f.begin(`{"mode":"deferred","timeout_ms":60000}`)
 	var wg sync.WaitGroup
-	wg.Go(func() { waiter.must(insert) })
+	wg.Go(func() { waiter.must(insert("w")) })
 	testenv.Until(t, func() bool { return f.node.SQL.Transactions().Waiting == 1 })
-	holder.must(insert)
+	holder.must(insert("h"))
 	holder.end("commit").has(t, 200, `"ok":true`)
 	wg.Wait()
 }
