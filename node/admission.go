@@ -17,11 +17,12 @@ import (
 const (
 	// sqlWindow is the time needed to apply the SQL writes that a node may have in the log. It is short, because an
 	// entry has room for only about 10 ms of SQL, and each entry takes a round trip.
-	sqlWindow = 50 * time.Millisecond
+	sqlWindow = 30 * time.Millisecond
 	// writeWindow is the same for the other expensive writes.
 	writeWindow = 200 * time.Millisecond
-	// windowBytes is the total size of the writes in a window. It suffices for four entries of the largest size.
-	windowBytes = 16 << 20
+	// The writes in a window may have the size of windowBatches batches, or minWindowBytes if that is more.
+	windowBatches  = 4
+	minWindowBytes = 4 << 20
 	// A window holds from minWindowWrites to maxWindowWrites writes, whatever their estimated cost. It holds
 	// firstWindowWrites until a cost has been measured.
 	minWindowWrites   = 2
@@ -42,13 +43,14 @@ type gates struct {
 	sql, writes *writeGate
 }
 
-func newGates() *gates {
+// newGates returns empty queues. batchBytes is replication.Replica.BatchBytes.
+func newGates(batchBytes func() int) *gates {
 	// Leave one of the scheduler's processors to the log and to cheap requests.
 	slots := max(runtime.GOMAXPROCS(0)-1, 2)
 	return &gates{
 		reads:  admission.NewCores("their turn to search the data", slots),
-		sql:    newWriteGate("their turn to write to the SQL database", sqlWindow),
-		writes: newWriteGate("their turn to write", writeWindow),
+		sql:    newWriteGate("their turn to write to the SQL database", sqlWindow, batchBytes),
+		writes: newWriteGate("their turn to write", writeWindow, batchBytes),
 	}
 }
 
@@ -86,15 +88,16 @@ func (n *Node) awaitTurn(ctx context.Context, m Meter) (*admission.Turn, error) 
 }
 
 // writeGate admits writes by their estimated cost. The weight of a write is a duration: the average time that
-// recent writes took to apply, or its share of windowBytes if that is more.
+// recent writes took to apply, or its share of the window's bytes if that is more.
 type writeGate struct {
 	*admission.Queue
-	window  time.Duration
-	average atomic.Int64 // in nanoseconds
+	window     time.Duration
+	batchBytes func() int
+	average    atomic.Int64 // in nanoseconds
 }
 
-func newWriteGate(resource string, window time.Duration) *writeGate {
-	g := &writeGate{Queue: admission.NewQueue(resource, int64(window)), window: window}
+func newWriteGate(resource string, window time.Duration, batchBytes func() int) *writeGate {
+	g := &writeGate{Queue: admission.NewQueue(resource, int64(window)), window: window, batchBytes: batchBytes}
 	g.average.Store(int64(window / firstWindowWrites))
 	return g
 }
@@ -102,6 +105,7 @@ func newWriteGate(resource string, window time.Duration) *writeGate {
 // weight returns the weight of p.
 func (g *writeGate) weight(p *proposal) int64 {
 	window := int64(g.window)
+	windowBytes := int64(max(windowBatches*g.batchBytes(), minWindowBytes))
 	weight := max(g.average.Load(), window*int64(len(p.encoded))/windowBytes)
 	return min(max(weight, window/maxWindowWrites), window/minWindowWrites)
 }

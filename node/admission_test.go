@@ -201,13 +201,13 @@ func TestLockWaitLimitsTheWaitForAdmission(t *testing.T) {
 
 func TestWindowFollowsTheCostOfWrites(t *testing.T) {
 	t.Parallel()
-	g := newWriteGate("a test", sqlWindow)
+	g := newWriteGate("a test", sqlWindow, func() int { return 0 })
 	insert := execOf("INSERT INTO t VALUES(1)")
 	p := &proposal{operations: []Operation{&insert}, encoded: record.Encode(&insert)}
 	for _, c := range []struct {
 		took   time.Duration
 		window int64
-	}{{5 * time.Millisecond, 10}, {time.Minute, minWindowWrites}, {10 * time.Microsecond, maxWindowWrites}} {
+	}{{sqlWindow / 10, 10}, {time.Minute, minWindowWrites}, {10 * time.Microsecond, maxWindowWrites}} {
 		for range 200 {
 			g.observe(c.took + time.Microsecond)
 		}

@@ -309,7 +309,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered(),
 	}
 	n.expirer = &expirer{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
-	n.gates = newGates()
+	n.gates = newGates(replica.BatchBytes)
 	n.sqlQueue = &sqlQueue{
 		store: store, replica: replica, members: members, log: log, replicate: n.replicate, gate: n.gates.sql,
 	}

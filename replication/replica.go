@@ -303,6 +303,10 @@ func (r *Replica) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	return r.writer.Propose(ctx, rec)
 }
 
+// BatchBytes returns how many bytes of records this node currently sends at a time. It grows with the distance
+// between the nodes.
+func (r *Replica) BatchBytes() int { return r.writer.BatchBytes() }
+
 // Linger returns a context that lets a proposed record wait up to d to share a log entry with a later
 // record. See write.Linger.
 func Linger(ctx context.Context, d time.Duration) context.Context { return write.Linger(ctx, d) }

@@ -33,6 +33,9 @@ func (w *Writer) sizeLimit() int {
 	return int(limit)
 }
 
+// BatchBytes returns the current size limit for entries or for forwarded batches, whichever is larger.
+func (w *Writer) BatchBytes() int { return max(w.entrySize.Bytes(), w.batchSize.Bytes()) }
+
 // sizeEntries adapts the size limit for entries after the given proposals were committed as one entry. "took" is
 // the duration of the commit. If the entry was large, sizeEntries returns the round-trip time to a majority of the
 // voters. Otherwise it returns 0.
