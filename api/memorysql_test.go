@@ -25,7 +25,12 @@ func hranaBody(sql string) string {
 // a patient reader gets the whole result.
 func TestStalledReadersWaitWithoutResults(t *testing.T) {
 	const query = "SELECT a FROM t"
-	for path, body := range map[string]string{queryPath: `{"sql":"` + query + `"}`, "/v2/pipeline": hranaBody(query)} {
+	for path, body := range map[string]string{
+		queryPath:      `{"sql":"` + query + `"}`,
+		"/v2/pipeline": hranaBody(query),
+		"/v3/pipeline": `{"requests":[{"type":"batch","batch":{"steps":[{"stmt":{"sql":"BEGIN TRANSACTION READONLY"}},` +
+			`{"stmt":{"sql":"` + query + `"}},{"stmt":{"sql":"COMMIT"}}]}}]}`,
+	} {
 		t.Run(path, func(t *testing.T) {
 			f := newLargeTableFixture(t)
 			want := f.post(path, body).body

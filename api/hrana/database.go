@@ -28,7 +28,7 @@ type database struct {
 	Client
 	totals Response
 	open   *node.SQLTransaction // the most recently used transaction, or nil
-	wrote  bool                 // true once a write or the begin of a transaction has been attempted
+	wrote  bool                 // true once a statement that writes has been attempted
 }
 
 // errDraftsLost replaces fault.DraftsMissing. That error asks the client to resend its statements, which
@@ -101,7 +101,6 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 func (d *database) retryWrite(
 	ctx context.Context, attempt func(context.Context, *node.Write) (offset uint64, err error),
 ) error {
-	d.wrote = true
 	w := node.Write{Meter: d.Meter, SQLLimits: record.SQLLimits{Trusted: d.Trusted}}
 	if err := w.SetIdempotencyKey(d.Principal, "hrana:"+rand.Text()); err != nil {
 		return err
@@ -145,6 +144,7 @@ func (d *database) ended(ctx context.Context, tx string) bool {
 func (d *database) exec(
 	ctx context.Context, tx string, statements ...record.SQLStatement,
 ) (results []record.SQLResult, err error) {
+	d.wrote = true
 	run := d.DB.Exec
 	if tx != "" {
 		t := d.transaction(tx)

@@ -48,7 +48,7 @@ type Client struct {
 	// error.
 	Executed func(tx string, statements []record.SQLStatement, err error)
 	// Reserve, if not nil, is called with the approximate size of the response before it is encoded. If the request
-	// is repeatable, because it has neither tried to write nor used a transaction, Reserve may fail it.
+	// is repeatable, because it has not tried to write and no transaction spans other requests, Reserve may fail it.
 	Reserve func(size int64, repeatable bool) error
 }
 
@@ -111,7 +111,8 @@ func (s *stream) responseBuffer() ([]byte, error) {
 	const envelopeBytes = 512
 	size := maxResponseBytes - s.room + envelopeBytes
 	if s.db.Reserve != nil {
-		if err := s.db.Reserve(int64(size), s.resumed == "" && !s.db.wrote); err != nil {
+		repeatable := s.resumed == "" && !s.db.wrote && s.Tx.ID == ""
+		if err := s.db.Reserve(int64(size), repeatable); err != nil {
 			return nil, err
 		}
 	}
