@@ -63,8 +63,8 @@ func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 	if s == nil {
 		return
 	}
-	if s.busyTimeout != nil {
-		header["Kiss-Busy-Timeout"] = []string{strconv.FormatInt(s.busyLeft().Milliseconds(), 10)}
+	if wait, limited := s.lockWait(); limited {
+		header["Kiss-Busy-Timeout"] = []string{strconv.FormatInt(wait.Milliseconds(), 10)}
 	}
 	if s.timeout > 0 {
 		header["Kiss-Statement-Timeout"] = []string{strconv.FormatInt(max(s.timeout.Milliseconds(), 1), 10)}
@@ -75,6 +75,22 @@ func (s *sqlCall) addHeaders(header http.Header, attempt int) {
 	if s.announcesDrafts || s.after != "" && s.mayDraft && attempt == 1 {
 		header["Kiss-Drafts"] = []string{"allow"}
 	}
+}
+
+// lockWait returns how long the next attempt may wait for the write lock. The request of Begin is not canceled when
+// its caller leaves, so it tells the node the caller's deadline. An overloaded node would otherwise give the lock
+// only to callers that have left.
+func (s *sqlCall) lockWait() (wait time.Duration, limited bool) {
+	if limited = s.busyTimeout != nil; limited {
+		wait = s.busyLeft()
+	}
+	if s.caller == nil {
+		return wait, limited
+	}
+	if deadline, ok := s.caller.Deadline(); ok && (!limited || time.Until(deadline) < wait) {
+		return max(time.Until(deadline), 0), true
+	}
+	return wait, limited
 }
 
 func (s *sqlCall) busyLeft() time.Duration { return max(*s.busyTimeout-time.Since(s.began), 0) }
