@@ -14,10 +14,13 @@ const (
 	// a flood of moderately expensive requests stays in the queue, instead of all being worked on at the same time.
 	shortTime  = 20 * time.Millisecond
 	growthTime = time.Millisecond
-	// longTime is the upper bound of that time. It also applies while many callers give up and there are already
-	// fewLong long requests.
+	// longTime is the upper bound of that time.
 	longTime = 400 * time.Millisecond
-	fewLong  = 8
+	// A flood is recognized by fewLong long requests together with floodWaiters waiting requests. Requests then keep
+	// their slots for floodTime, so that the node finishes requests instead of starting more.
+	fewLong      = 8
+	floodWaiters = 16
+	floodTime    = time.Second
 	// maxLong limits the number of long requests. Beyond the limit, requests keep their slots.
 	maxLong = 40
 	// sweepInterval is how often the running requests are examined while other requests wait.
@@ -131,8 +134,8 @@ func (c *Cores) sweep() {
 
 // slotTime returns how long a request may keep its slot while other requests wait.
 func (c *Cores) slotTime() time.Duration {
-	if c.long >= fewLong && c.queue.Overloaded() {
-		return longTime
+	if c.long >= fewLong && c.waiting >= floodWaiters {
+		return floodTime
 	}
 	return min(shortTime+time.Duration(c.long*c.long)*growthTime, longTime)
 }

@@ -95,6 +95,26 @@ func TestOverloadOfSlowRequests(t *testing.T) {
 	}
 }
 
+// Requests that are long only because so many run at once must not keep starting while few of them finish.
+func TestFloodStaysInTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slots = 3
+		c := NewCores("a test", slots)
+		var wg sync.WaitGroup
+		for range 100 {
+			wg.Go(func() { compute(t.Context(), c, 500*time.Millisecond) })
+		}
+		for range 50 {
+			time.Sleep(100 * time.Millisecond)
+			if running := c.Stats().Used; running > slots+fewLong {
+				t.Errorf("%d requests of a flood run at once", running)
+				break
+			}
+		}
+		wg.Wait()
+	})
+}
+
 func TestLongRequestsMakeWayWhileCallersGiveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCores("a test", 3)

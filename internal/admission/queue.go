@@ -388,13 +388,6 @@ func (q *Queue) SetCapacity(capacity int64) {
 	q.serve(time.Now())
 }
 
-// Overloaded reports whether many callers have given up recently.
-func (q *Queue) Overloaded() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.patience.isShort(time.Now())
-}
-
 // Stats returns the current statistics.
 func (q *Queue) Stats() Stats {
 	q.mu.Lock()

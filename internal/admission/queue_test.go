@@ -205,7 +205,7 @@ func TestOrderOfArrivalReturns(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		after.loop(wg, q, 2*capacity, 10*time.Second, 4*time.Second)
 		wg.Wait()
-		if q.Overloaded() || after.refused+after.left > 0 {
+		if q.patience.isShort(time.Now()) || after.refused+after.left > 0 {
 			t.Errorf("long after the overload, %d callers were refused and %d gave up", after.refused, after.left)
 		}
 	})
