@@ -8,8 +8,8 @@ import (
 )
 
 // Pool identifies a kind of work whose concurrency is limited for each bearer of a token. A "turn" is one
-// of the concurrency slots of a pool. Each bearer has its own pools, so one bearer waits for another only
-// in CatchUps.
+// of the concurrency slots of a pool. Each bearer has its own pools, so bearers do not wait for each other.
+// The exception is CatchUps, which also has a limit that all bearers share.
 type Pool int
 
 // These are the kinds of work that have a concurrency limit.

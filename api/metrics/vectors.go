@@ -57,8 +57,9 @@ func collectionMetrics() []collectionMetric {
 	}}
 }
 
-// withCollections adds the metrics of the vector collections to those of others. infos must return the collections
-// sorted by name. These metrics bypass the registry, which would validate, hash and sort each of their samples.
+// withCollections returns a gatherer for the metrics of the vector collections and the metrics that the gatherer
+// "others" collects. infos must return the collections sorted by name. The metrics of the collections bypass the
+// registry, which would validate, hash and sort each of their samples.
 func withCollections(others prometheus.Gatherer, infos func() []vector.Info) prometheus.GathererFunc {
 	return func() ([]*dto.MetricFamily, error) {
 		families, err := others.Gather()

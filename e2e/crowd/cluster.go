@@ -114,7 +114,7 @@ func (c *cluster) killLeader(ctx context.Context) error {
 }
 
 // checkContainers returns an error if a node has ended, or if a process in its container was killed for lack
-// of memory. Nothing restarts a container.
+// of memory. The containers have no restart policy, so a node that has ended stays down.
 func (c *cluster) checkContainers() error {
 	var errs []error
 	for _, n := range c.nodes {

@@ -70,7 +70,7 @@ type Turn struct {
 	long    bool // true while the request is counted in cores.long; guarded by cores.mu
 }
 
-// Enter waits for a slot. The caller must call End on the result. The errors are those of Queue.Acquire.
+// Enter waits for a slot. The caller must call End on the result. Enter fails like Queue.Acquire.
 func (c *Cores) Enter(ctx context.Context) (*Turn, error) { return c.enter(ctx, true) }
 
 // CheckRoom is Queue.CheckRoom for the queue of c.

@@ -15,9 +15,9 @@ const (
 	// waiterShare is how many callers must have given up recently for each caller that still waits, before anybody
 	// is refused. It protects a long queue of patient callers when a few other callers leave at the same moment.
 	waiterShare = 1.0 / 4
-	// memory is how long a queue keeps its changed order after many callers have given up. Unless it has failed most
-	// of its callers meanwhile, it then tries the order of arrival again, because the changed order itself makes
-	// some callers give up.
+	// memory is how long a queue keeps its changed order after many callers have given up. The queue then tries the
+	// order of arrival again, because the changed order itself makes some callers give up. It keeps the changed order
+	// for another period only if most callers of the last period gave up or were refused.
 	memory = 5 * time.Second
 )
 
