@@ -49,6 +49,11 @@ func simulateBrakes(t *testing.T, tune func(*Config), test func(*testing.T, *tes
 		defer b.delays.Clear()
 		c.found()
 		must(t, c.leader().Members.Appoint(t.Context(), "n1"))
+		// The loser of the first election remains a candidate until its timer ends. If it is chosen as a successor
+		// meanwhile, it skips a term, which testCluster.elections would count as a second election.
+		for id, node := range c.nodes {
+			testenv.Eventually(t, id+" is no candidate", func() bool { return !node.monitor.View().Standing })
+		}
 		test(t, c, &b)
 	})
 }
