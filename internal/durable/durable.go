@@ -34,17 +34,31 @@ func Write(path string, fill func(io.Writer) error) error { return WriteBy(os.Re
 // WriteBy is like Write, but calls rename instead of os.Rename to move the finished file into place. rename
 // can cancel the write by returning an error.
 func WriteBy(rename func(from, to string) error, path string, fill func(io.Writer) error) error {
+	return create(rename, path, func(f *os.File) error {
+		w := bufio.NewWriterSize(Steady(f), bufferBytes)
+		if err := fill(w); err != nil {
+			return err
+		}
+		return w.Flush()
+	})
+}
+
+// WriteSparse is like Write for the content b, in which blocks of zeros take no disk space.
+func WriteSparse(path string, b []byte) error {
+	return create(os.Rename, path, func(f *os.File) error {
+		_, err := Sparse(f).Write(b)
+		return err
+	})
+}
+
+func create(rename func(from, to string) error, path string, fill func(*os.File) error) error {
 	dir := filepath.Dir(path)
 	f, err := Await(func() (*os.File, error) { return os.CreateTemp(dir, filepath.Base(path)+".*"+Tmp) })
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // After a successful rename, there is nothing left to remove.
-	w := bufio.NewWriterSize(Steady(f), bufferBytes)
-	err = fill(w)
-	if err == nil {
-		err = w.Flush()
-	}
+	err = fill(f)
 	if err == nil {
 		err = f.Sync()
 	}
