@@ -38,7 +38,8 @@ var floorPlan = map[string][]string{
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/child",
 		"cmd/kissvdb/commands", "cmd/kissvdb/keypair", "cmd/kissvdb/otlp", "cmd/kissvdb/results",
 		"cmd/kissvdb/systemd", "cmd/kissvdb/transfer", "cmd/kissvdb/tuning", "fsm/event", "fsm/record", "fsm/search",
-		"fsm/sqlite", "fsm/vector", "node", "node/archive", "node/backup", "node/integrity", "node/offline",
+		"fsm/sqlite", "fsm/vector", "internal/space", "internal/task", "node", "node/archive", "node/backup",
+		"node/integrity", "node/offline",
 	},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/bench":     {"cmd/kissvdb/results"},
@@ -83,7 +84,7 @@ var floorPlan = map[string][]string{
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
 		"fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/vector", "fsm/vector/memory", "internal/durable",
-		"internal/fault", "internal/rawzstd", "internal/watermark",
+		"internal/fault", "internal/rawzstd", "internal/space", "internal/watermark",
 	},
 	"fsm/cache": {},
 	"fsm/doc": {
@@ -100,7 +101,8 @@ var floorPlan = map[string][]string{
 	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
 	"fsm/spill":  {"fsm/tree"},
 	"fsm/sqlite": {
-		"fsm/record", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax", "internal/durable", "internal/fault", "internal/task",
+		"fsm/record", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax", "internal/durable", "internal/fault",
+		"internal/space", "internal/task",
 	},
 	"fsm/sqlite/sqlmath": {},
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
@@ -111,6 +113,7 @@ var floorPlan = map[string][]string{
 	"fsm/vector": {
 		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/tree", "fsm/vector/hnsw", "fsm/vector/kernel",
 		"fsm/vector/memory", "fsm/vector/sq8", "internal/alloc", "internal/durable", "internal/fault",
+		"internal/space",
 	},
 	"fsm/vector/hnsw":       {"fsm/vector/kernel", "fsm/vector/memory", "fsm/vector/sq8"},
 	"fsm/vector/kernel":     {},
@@ -124,6 +127,7 @@ var floorPlan = map[string][]string{
 	"internal/fault":     {},
 	"internal/ports":     {},
 	"internal/rawzstd":   {},
+	"internal/space":     {"internal/fault", "internal/task"},
 	"internal/sqltext":   {},
 	"internal/task":      {},
 	"internal/testenv":   {"fsm/vector/memory"},
@@ -131,17 +135,19 @@ var floorPlan = map[string][]string{
 
 	"node": {
 		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/search",
-		"fsm/sqlite", "fsm/sqlite/syntax", "fsm/sqltx", "fsm/state", "fsm/vector", "internal/admission", "internal/durable",
-		"internal/fault", "internal/task", "node/backup", "node/cluster", "node/host", "node/integrity", "node/reserve", "replication",
-		"replication/failpoint", "replication/write",
+		"fsm/sqlite", "fsm/sqlite/syntax", "fsm/sqltx", "fsm/state", "fsm/vector", "internal/admission",
+		"internal/durable", "internal/fault", "internal/space", "internal/task", "node/backup", "node/cluster",
+		"node/host", "node/integrity", "node/reserve", "replication", "replication/failpoint", "replication/write",
 	},
 	"node/archive": {"internal/durable", "internal/rawzstd"},
 	"node/backup": {
 		"fsm", "fsm/record", "internal/fault", "internal/task", "node/archive", "node/host", "replication",
 		"replication/logpart",
 	},
-	"node/cluster": {"fsm", "internal/durable", "internal/fault", "internal/task", "node/backup", "replication"},
-	"node/host":    {"internal/durable", "internal/fault"},
+	"node/cluster": {
+		"fsm", "internal/durable", "internal/fault", "internal/space", "internal/task", "node/backup", "replication",
+	},
+	"node/host": {"internal/durable", "internal/fault", "internal/space"},
 	"node/integrity": {
 		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/task", "node/cluster",
 		"node/host", "replication",
@@ -155,19 +161,19 @@ var floorPlan = map[string][]string{
 		"node/integrity", "replication", "replication/logpart", "replication/replay",
 	},
 	"node/reserve": {
-		"fsm", "fsm/cache", "fsm/record", "fsm/vector", "internal/fault", "internal/task", "node/cluster", "node/host",
-		"node/integrity", "replication", "replication/write",
+		"fsm", "fsm/cache", "fsm/record", "fsm/vector", "internal/fault", "internal/space", "internal/task",
+		"node/cluster", "node/host", "node/integrity", "replication", "replication/write",
 	},
 
 	"replication": {
-		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/failover",
-		"replication/failpoint", "replication/identity", "replication/logpart", "replication/machine", "replication/membership",
-		"replication/peer", "replication/read", "replication/session", "replication/snapshot", "replication/storage",
-		"replication/write",
+		"internal/fault", "internal/space", "internal/task", "replication/consensus", "replication/election",
+		"replication/failover", "replication/failpoint", "replication/identity", "replication/logpart",
+		"replication/machine", "replication/membership", "replication/peer", "replication/read",
+		"replication/session", "replication/snapshot", "replication/storage", "replication/write",
 	},
 	"replication/consensus": {
-		"internal/fault", "internal/task", "replication/failpoint", "replication/machine", "replication/peer",
-		"replication/session", "replication/storage",
+		"internal/fault", "internal/space", "internal/task", "replication/failpoint", "replication/machine",
+		"replication/peer", "replication/session", "replication/storage",
 	},
 	"replication/election": {},
 	"replication/failover": {
@@ -196,10 +202,12 @@ var floorPlan = map[string][]string{
 	},
 	"replication/session": {},
 	"replication/snapshot": {
-		"internal/task", "replication/consensus", "replication/machine", "replication/membership",
+		"internal/space", "internal/task", "replication/consensus", "replication/machine", "replication/membership",
 		"replication/storage",
 	},
-	"replication/storage": {"internal/durable", "internal/fault", "internal/task", "replication/failpoint"},
+	"replication/storage": {
+		"internal/durable", "internal/fault", "internal/space", "internal/task", "replication/failpoint",
+	},
 	"replication/write": {
 		"internal/fault", "internal/task", "replication/consensus", "replication/machine", "replication/peer",
 		"replication/session",
