@@ -16,4 +16,5 @@ func (f *FSM) publishTables() {
 	f.view.Idempotency = f.idempotency.Stats()
 	f.view.Bounds.Keys, f.view.Bounds.Answers = f.idempotency.Bounds()
 	f.view.Bounds.Tombstones = f.view.State.TombstoneLimit()
+	f.runs.observe(f.view.State.Size(), int64(f.view.Idempotency.Bytes))
 }

@@ -51,5 +51,31 @@ func (f *FSM) emptyStores() (bytes int64, err error) {
 	v.Dropped, v.State, v.Idempotency = make(chan struct{}), state.New(), idempotency.Stats{}
 	v.Docs = doc.New(v.State, f.cache)
 	f.idempotency, f.repacker = idempotency.New(), state.NewRepacker(v.State)
+	f.runs.observe(state.Size{}, 0)
 	return bytes, v.Vectors.NewRestore().Commit()
+}
+
+// Vacate drops the data in memory and deletes the SQL database, to make room for a snapshot that is about to be
+// received. The stores are then unusable until a Restore succeeds. A restart rebuilds them from the snapshot and the
+// log on disk.
+func (f *FSM) Vacate() error {
+	f.writer.lock()
+	defer f.writer.unlock()
+	if f.failed == nil {
+		f.failed = f.drop()
+	}
+	if f.failed == nil {
+		f.failed = f.dropSQL()
+	}
+	return f.failed
+}
+
+// dropSQL deletes the SQL database, and ends the transactions that would keep its file open.
+func (f *FSM) dropSQL() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.log.Info("low disk: deleting the SQL database before it is restored from a snapshot")
+	err := f.view.SQL.Drop()
+	f.sql.Close()
+	return err
 }

@@ -24,6 +24,7 @@
 //	drop.go                        freeing the old data before a snapshot is read
 //	spill.go                       reading a backup in little memory
 //	header.go, blocks.go, runs.go  the snapshot format, and incremental snapshots
+//	runupdate.go, debt.go          snapshots within the disk space, and the space that they need
 //	unpack.go, epoch.go            snapshots for backups; offsets after a restore
 package fsm
 
@@ -48,6 +49,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/watermark"
 )
 
@@ -73,10 +75,8 @@ type Config struct {
 	// their Dir and all Loggers.
 	Events  event.Config
 	Vectors vector.Config
-	// CheckSpace returns an error if a file of the given size does not fit on the disk. Its second
-	// argument is true if writing the file will eventually free space. That is the case for a snapshot,
-	// because older snapshots can then be removed. If CheckSpace is nil, space is not checked.
-	CheckSpace func(bytes int64, frees bool) error
+	// Space is the account of the disk, to which the stores report their debt. If it is nil, space is not checked.
+	Space *space.Account
 	// IncrementalBytes is the threshold for incremental snapshots. Once the keys or the SQL database reach
 	// this size, a snapshot may share unchanged keys or pages with earlier snapshots. Zero means 256 MiB.
 	IncrementalBytes int64
@@ -141,6 +141,8 @@ type FSM struct {
 	deadline  *deadline
 	checksums *checksums
 	sql       *sqltx.Scheduler
+	space     *space.Account
+	runs      *runs // the files in which incremental snapshots store view.State
 	meters    Meters
 	backups   atomic.Int32 // the number of backups in progress; see BeginBackup
 	snapshots sync.Map     // the set of unreleased snapshots, with keys of type *snapshot
@@ -164,8 +166,7 @@ type FSM struct {
 	// copying the tree nodes.
 	repacker *state.Repacker
 	queries  plan.Executor
-	runs     *runs // runs manages the files in which incremental snapshots store view.State. It is guarded by mu.
-	started  bool  // true once the event log is in sync with the state
+	started  bool // true once the event log is in sync with the state
 	// failed is the first fatal error. It is permanent, because the stores may be inconsistent.
 	failed error
 }
@@ -186,6 +187,7 @@ func Open(cfg Config) (*FSM, error) {
 		cfg.Vectors.Dir = filepath.Join(cfg.Dir, "vectors")
 	}
 	cfg.SQL.Logger = cfg.Logger
+	cfg.SQL.Space, cfg.Vectors.Space = cfg.Space, cfg.Space
 	if cfg.Dir != "" && cfg.SQL.Path == "" {
 		cfg.SQL.Path = filepath.Join(cfg.Dir, "sqlite", "rustkiss.db")
 	}
@@ -201,10 +203,7 @@ func Open(cfg Config) (*FSM, error) {
 	if err != nil {
 		return nil, errors.Join(err, vectors.Close(), events.Close())
 	}
-	if cfg.CheckSpace == nil {
-		cfg.CheckSpace = func(int64, bool) error { return nil }
-	}
-	runs := &runs{checkSpace: cfg.CheckSpace, minBytes: cmp.Or(cfg.IncrementalBytes, 256<<20), ratio: 1}
+	runs := &runs{space: cfg.Space, minBytes: cmp.Or(cfg.IncrementalBytes, 256<<20), runSet: runSet{ratio: 1}}
 	var file *spill.File
 	if cfg.Spill {
 		file, err = createSpill(filepath.Join(cfg.Dir, "state"))
@@ -227,11 +226,13 @@ func Open(cfg Config) (*FSM, error) {
 		idempotency: idempotency.New(),
 		repacker:    state.NewRepacker(empty),
 		runs:        runs,
+		space:       cfg.Space,
 		spill:       file,
 		writer:      newIOLock(),
 	}
 	f.sql = sqltx.New(sqlMachine{f}, sql)
 	f.sql.Audit = cfg.Audit
+	cfg.Space.SetDebt(f.debt)
 	return f, nil
 }
 

@@ -14,7 +14,7 @@ import (
 //
 // In an incremental snapshot, the first block stream is replaced by:
 //
-//	a block stream: header
+//	a block stream: header, and from record.FormatKeptFiles on the dead items of the runs
 //	a block stream for each run (a file of keys; see runs.go), attached
 //	a block stream: tombstones, idempotency table, collections, SQL database and transactions
 //

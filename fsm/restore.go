@@ -30,8 +30,9 @@ type restored struct {
 	epoch       uint64
 	agreement   agreement
 	checksums   []Checksum
-	runs        []runFile // the run files with the keys; empty unless the snapshot is incremental
-	ratio       float64   // compressed size divided by uncompressed size
+	runs        []runFile      // the run files with the keys; empty unless the snapshot is incremental
+	progress    state.Progress // the content of runs
+	ratio       float64        // compressed size divided by uncompressed size
 	state       *state.Store
 	docs        *doc.Index
 	cache       *cache.Cache
@@ -99,7 +100,8 @@ func (s *source) Link(path string, size int64) bool {
 	return s.Buffered() == 0 && durable.Link(s.from, path, size)
 }
 
-// read reads the snapshot in r into s. Its only effect on the live stores is to drop their in-memory data.
+// read reads the snapshot in r into s. Its only effect on the live stores is to drop their in-memory data, and the
+// SQL database if the disk has no room for two.
 func (f *FSM) read(r io.Reader, s *restored) error {
 	blocks, err := s.readHeader(r)
 	if err != nil {
@@ -110,6 +112,9 @@ func (f *FSM) read(r io.Reader, s *restored) error {
 		if f.failed = f.drop(); f.failed != nil {
 			return f.failed
 		}
+	}
+	if err := f.runs.keepOnly(s.runs); err != nil {
+		return err
 	}
 	if err := s.readBlocks(r, blocks, f.runs); err != nil {
 		return err
@@ -133,6 +138,11 @@ func (f *FSM) read(r io.Reader, s *restored) error {
 	}
 	if err := s.vectors.Read(r); err != nil || haveSQL {
 		return err
+	}
+	if f.space.Check(s.sql.Size(), false) != nil {
+		if f.failed = f.dropSQL(); f.failed != nil {
+			return f.failed
+		}
 	}
 	return s.sql.Read(r)
 }
@@ -176,13 +186,15 @@ func (f *FSM) swap(s *restored) error {
 	if err := f.sql.Install(&s.sqlTx, s.format); err != nil {
 		return err
 	}
+	if err := f.runs.restored(runSet{progress: s.progress, files: s.runs, ratio: s.ratio}); err != nil {
+		return err
+	}
 	f.view.Offset, f.view.Time = s.offset, s.time
 	f.view.State, f.view.Docs = s.state, s.docs
 	f.idempotency, f.repacker = s.idempotency, state.NewRepacker(s.state)
 	f.publishTables()
 	f.format, f.view.Format = s.format, s.format
 	f.agreement, f.view.Unstamped = s.agreement, true
-	f.runs = restoredRuns(f.runs, s.runs, s.ratio)
 	f.setEpoch(s.epoch)
 	f.started, f.queries = true, s.queries.Restore(s.state, s.offset)
 	f.clock.restored(s.time)
@@ -216,14 +228,8 @@ func ReadPosition(r io.Reader) (Position, error) {
 func (s *restored) readBlocks(r io.Reader, blocks *blockReader, files *runs) (err error) {
 	b := state.NewSpilledBuilder(s.spill)
 	if len(s.runs) > 0 {
-		if _, err := blocks.next(); !errors.Is(err, io.EOF) {
-			return errors.Join(corrupt("unexpected blocks before the run files"), err)
-		}
-		for _, one := range s.runs {
-			if err := files.receive(r, one, b); err != nil {
-				return err
-			}
-			s.ratio = float64(one.size) / float64(max(one.items, 1))
+		if err := s.readRuns(r, blocks, files, b); err != nil {
+			return err
 		}
 		if blocks, err = newBlockReader(r); err != nil {
 			return err
@@ -236,6 +242,22 @@ func (s *restored) readBlocks(r io.Reader, blocks *blockReader, files *runs) (er
 	if len(s.runs) == 0 {
 		s.ratio = float64(blocks.size.Load()) / float64(max(blocks.content.Load(), 1))
 	}
+	return nil
+}
+
+// readRuns reads the rest of the header's block stream, and then the run files into b.
+func (s *restored) readRuns(r io.Reader, blocks *blockReader, files *runs, b *state.Builder) error {
+	masks, err := readMasks(blocks, len(s.runs))
+	if err != nil {
+		return err
+	}
+	for i, file := range s.runs {
+		b.NextRun(masks[i])
+		if err := files.receive(r, file, b); err != nil {
+			return err
+		}
+	}
+	s.progress, s.ratio = b.Progress(), ratioOf(s.runs)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // changes takes an incremental snapshot, and returns its content and the size of the new run files.
@@ -150,11 +151,11 @@ func TestCostDuringSnapshot(t *testing.T) {
 	cfg.IncrementalBytes = 1
 	var f *fsm.FSM
 	asked := 0
-	cfg.CheckSpace = func(int64, bool) error { // This runs while the snapshot is being written.
+	cfg.Space = space.New(func() uint64 { // This runs while the snapshot is being written.
 		f.SnapshotCost()
 		asked++
-		return nil
-	}
+		return 1 << 40
+	})
 	f = opened(t, cfg)
 	apply(t, f, 1, entry(storeTime, put("key", "1")))
 	changes(t, f, cfg.Dir)

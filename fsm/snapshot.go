@@ -15,6 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // snapshotBuffer is the buffer size for reading and writing snapshots.
@@ -72,9 +73,7 @@ func (z *frozen) appendPosition(dst []byte) []byte {
 // SnapshotCost returns about how many bytes a snapshot would write now, and whether it should be a full
 // snapshot rather than an incremental one. It is safe for concurrent use.
 func (f *FSM) SnapshotCost() (bytes int64, whole bool) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	bytes, whole = f.runs.cost(f.view.State.Size(), int64(f.view.Idempotency.Bytes))
+	bytes, whole = f.runs.cost()
 	return bytes + f.view.SQL.SnapshotCost(), whole && !f.patchesSQL()
 }
 
@@ -84,7 +83,7 @@ func (f *FSM) patchesSQL() bool {
 	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.minBytes
 }
 
-// BeginBackup disables SQL patches until the returned function is called. A patch is a set of changed pages
+// BeginBackup avoids SQL patches until the returned function is called. A patch is a set of changed pages
 // that a snapshot appends to a file of an earlier snapshot. Without patches, each page keeps its position in
 // the file, so a backup can compare the page with its previous version.
 func (f *FSM) BeginBackup() (end func()) {
@@ -96,8 +95,9 @@ func (f *FSM) BeginBackup() (end func()) {
 // snapshot shares with the stores. It may run on any goroutine, concurrently with everything else. release
 // must be called after persist, or instead of it.
 //
-// If whole is true, the snapshot has a layout that older releases can restore. Otherwise it is incremental,
-// and may share unchanged keys and pages with earlier snapshots.
+// If whole is true, the snapshot has no replaced or deleted keys and pages. Otherwise it is incremental, and may
+// share files with earlier snapshots. If the disk has no room for another copy of the data, every snapshot is
+// incremental, and whole makes it rewrite as much as fits; see Waste.
 //
 // Restore waits for a running call of persist, and makes later calls fail.
 func (f *FSM) Snapshot(whole bool) (
@@ -117,9 +117,13 @@ func (f *FSM) Snapshot(whole bool) (
 	}
 	s := &snapshot{
 		stores: stores, events: f.events.Freeze(), checksums: f.checksums.list(),
-		runs: f.runs, whole: whole || f.runs.dir == "",
+		runs: f.runs, whole: whole || f.runs.dir == "", effort: f.effort(whole),
 	}
 	stores.sql.Patch = !s.whole && f.patchesSQL()
+	if s.effort != space.Unconstrained {
+		s.whole = stores.state.Size().Items < f.runs.runBytes()
+		stores.sql.CopyPolicy = sqlite.CopyPolicy{Patch: true, Effort: s.effort, ManyPatches: s.keepsFiles()}
+	}
 	s.inUse = newIOLock()
 	f.snapshots.Store(s, nil)
 	return s.persist, func() { f.release(s) }, nil
@@ -146,10 +150,14 @@ type snapshot struct {
 	events    *event.Frozen
 	checksums []Checksum
 
-	whole bool
-	runs  *runs     // manages the run files of the key-value store
-	files []runFile // the files with this snapshot's keys; empty unless the snapshot is incremental
+	whole  bool // whether the keys are in the snapshot's own blocks
+	effort space.Effort
+	runs   *runs     // manages the run files of the key-value store
+	files  []runFile // the files with this snapshot's keys; empty unless the snapshot is incremental
 }
+
+// keepsFiles reports whether all nodes that may read the snapshot support record.FormatKeptFiles.
+func (s *snapshot) keepsFiles() bool { return s.stores.format >= record.FormatKeptFiles }
 
 // persist writes the stores in blocks and then the events in their own format. Finally
 // it attaches the files of events, vectors and SQL.
@@ -189,8 +197,7 @@ func (s *snapshot) writeBlocks(w io.Writer) error {
 	if err := s.stores.state.Encode(blocks.write); err != nil {
 		return err
 	}
-	s.runs.recordRatio(blocks)
-	if err := s.runs.dropIfWasteful(s.stores.state.Size()); err != nil {
+	if err := s.runs.wroteWhole(s.stores.state.Size(), blocks); err != nil {
 		return err
 	}
 	return s.writeOthers(blocks)
@@ -198,13 +205,18 @@ func (s *snapshot) writeBlocks(w io.Writer) error {
 
 // writeRuns writes an incremental snapshot. It is like writeBlocks, but attaches the key-value items as run
 // files.
-func (s *snapshot) writeRuns(w *bufio.Writer, attach func(f *os.File, size int64) error) (err error) {
-	if s.files, err = s.runs.add(s.stores.state); err != nil {
+func (s *snapshot) writeRuns(w *bufio.Writer, attach func(f *os.File, size int64) error) error {
+	set, err := s.runs.update(s.stores.state, s.effort, s.keepsFiles())
+	if err != nil {
 		return err
 	}
+	s.files = set.files
 	first, err := newBlockWriter(w, s.version())
 	if err == nil {
 		err = first.write(s.appendHeader(nil))
+	}
+	if err == nil {
+		err = writeMasks(first, set.progress.Runs)
 	}
 	if err == nil {
 		err = first.end()

@@ -8,6 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 var (
@@ -81,12 +82,12 @@ func TestStatementWithoutRoom(t *testing.T) {
 	fullDisk := func(refusals int64) fsm.Config {
 		var checks atomic.Int64
 		cfg := onDisk(t.TempDir())
-		cfg.SQL.CheckSpace = func(int64, bool) error {
+		cfg.Space = space.New(func() uint64 {
 			if n := checks.Add(1); 1 < n && n <= 1+refusals {
-				return fault.New(fault.InsufficientStorage, "full")
+				return 0
 			}
-			return nil
-		}
+			return 1 << 40
+		})
 		return cfg
 	}
 	const fill = "CREATE TABLE big AS SELECT zeroblob(1000000) FROM generate_series(1, 30)"

@@ -14,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/backup"
 	"github.com/kissvdb/kissvdb/node/cluster"
@@ -169,7 +170,10 @@ func (b *builder) storeConfig() fsm.Config {
 	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.Notify, b.compactor.graphSaved.Notify
 	c.Vectors.Resident = cmp.Or(c.Vectors.Resident, b.memory.ForVectorsAtStart())
 	if c.Dir != "" {
-		c.CheckSpace, c.Vectors.CheckSpace, c.SQL.CheckSpace = b.disk.CheckSpace, b.disk.CheckSpace, b.disk.CheckSpace
+		c.Space = space.New(func() uint64 {
+			free, _ := b.disk.FreeSpace(c.Dir)
+			return free
+		})
 		if c.Events.Expendable {
 			perSegment := int64(b.disk.DefaultShare()) / int64(max(c.Events.Retention, 1))
 			c.Events.SegmentBytes = min(c.Events.SegmentBytes, perSegment)

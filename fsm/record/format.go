@@ -249,3 +249,10 @@ const (
 	// violate a foreign key. Later transactions that turn foreign keys off may keep those rows.
 	FormatOrphans = 13
 )
+
+// Format 13 also lets snapshots keep files that earlier formats have to rewrite.
+const (
+	// FormatKeptFiles is the format from which a snapshot may mark items of a run file as dead, and may append any
+	// number of patches to a chunk of the SQL database.
+	FormatKeptFiles = 13
+)

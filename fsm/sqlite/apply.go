@@ -184,6 +184,7 @@ func (s *Store) Next() error {
 			return s.fatal(err)
 		}
 		s.countMemory()
+		s.countPages()
 	}
 	if err := s.RunChore(); err != nil {
 		return err

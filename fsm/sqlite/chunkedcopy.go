@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 const (
@@ -23,20 +23,19 @@ const (
 	// chunkPages their number of pages.
 	chunkBytes = 8 << 20
 	chunkPages = chunkBytes / pageSize
-	// deleteRoom is the disk space that must stay free while the database is copied for a snapshot, so that
-	// the node still accepts deletes afterwards. It comes on top of the space that every snapshot must
-	// leave free.
-	deleteRoom = 80 << 20
 )
 
 // chunkedCopy is the latest copy of the database, with one file per chunk. The files are only
 // appended to, and snapshots hold hard links to them, so a snapshot of a large database writes
 // only what has changed.
 type chunkedCopy struct {
-	dir        string
-	checkSpace func(bytes int64, frees bool) error // nil disables the check
-	size       atomic.Int64                        // approximate size of the database
-	largest    atomic.Int64                        // the size of the largest copy that a retained snapshot may hold
+	dir     string
+	space   *space.Account
+	size    atomic.Int64 // approximate size of the database
+	largest atomic.Int64 // the size of the largest copy that a retained snapshot may hold
+	used    atomic.Int64 // the approximate size of the copy without free pages, including what an update has claimed
+	owed    atomic.Int64 // the number of dirty pages for which no update has claimed space
+	waste   atomic.Int64 // the bytes that further thorough updates could free
 
 	mu    sync.Mutex // guards the fields below
 	files []string   // the file name of each chunk in dir, or "" if it is missing
@@ -46,13 +45,12 @@ type chunkedCopy struct {
 	dirty      roaring.Bitmap // zero-based indexes of the pages written since they were copied
 	generation int            // incremented when the database is replaced
 	serial     int
-	used       int64 // the approximate size of the copy without free pages
 }
 
 // openChunkedCopy opens the copy that an earlier process has left in dir. The first update compares all of
 // its files with the database.
-func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error) (*chunkedCopy, error) {
-	c := &chunkedCopy{dir: dir, checkSpace: checkSpace, sizes: map[int]int64{}}
+func openChunkedCopy(dir string, account *space.Account) (*chunkedCopy, error) {
+	c := &chunkedCopy{dir: dir, space: account, sizes: map[int]int64{}}
 	entries, err := durable.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -60,6 +58,7 @@ func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error)
 	if err != nil {
 		return nil, err
 	}
+	serials := map[int]int{}
 	for _, e := range entries {
 		var chunk, serial int
 		n, _ := fmt.Sscanf(e.Name(), "%06d-%d", &chunk, &serial)
@@ -67,16 +66,52 @@ func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error)
 			continue
 		}
 		c.files = append(c.files, make([]string, max(0, chunk+1-len(c.files)))...)
-		c.files[chunk] = e.Name()
-		c.serial = max(c.serial, serial)
-		if info, err := e.Info(); err == nil {
-			allocated, _ := durable.Allocated(info)
-			c.used += min(allocated, chunkBytes)
+		// If an update was interrupted, a chunk has two files. Snapshots share the older file.
+		if oldest, found := serials[chunk]; !found || serial < oldest {
+			c.files[chunk], serials[chunk] = e.Name(), serial
 		}
+		c.serial = max(c.serial, serial)
 	}
+	c.measure()
+	return c, c.removeStale()
+}
+
+// measure derives the sizes of the copy from files that no update has written.
+func (c *chunkedCopy) measure() {
+	var used, waste int64
+	for chunk := range c.files {
+		size, allocated := c.stat(chunk)
+		used += min(allocated, chunkBytes)
+		waste += max(size-chunkBytes, 0)
+	}
+	c.used.Store(used)
+	c.waste.Store(waste)
 	c.size.Store(int64(len(c.files)) * chunkBytes)
 	c.largest.Store(c.size.Load())
-	return c, nil
+}
+
+func (c *chunkedCopy) path(chunk int) string { return filepath.Join(c.dir, c.files[chunk]) }
+
+// stat returns the length and the disk space of a chunk's file. Both are 0 if the file is missing.
+func (c *chunkedCopy) stat(chunk int) (size, allocated int64) {
+	info, err := os.Stat(c.path(chunk))
+	if c.files[chunk] == "" || err != nil {
+		return 0, 0
+	}
+	allocated, _ = durable.Allocated(info)
+	return info.Size(), allocated
+}
+
+// resize sets the number of chunks for a database of the given size.
+func (c *chunkedCopy) resize(size int64) {
+	chunks := int((size + chunkBytes - 1) / chunkBytes)
+	c.files = append(c.files, make([]string, max(0, chunks-len(c.files)))...)[:chunks]
+}
+
+// newName returns an unused file name for the given chunk.
+func (c *chunkedCopy) newName(chunk int) string {
+	c.serial++
+	return fmt.Sprintf("%06d-%d", chunk, c.serial)
 }
 
 // markDirty records pages that were written and returns the generation of the database.
@@ -84,6 +119,7 @@ func (c *chunkedCopy) markDirty(pages *roaring.Bitmap) (generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dirty.Or(pages)
+	c.owed.Store(int64(c.dirty.GetCardinality()))
 	return c.generation
 }
 
@@ -93,10 +129,10 @@ type chunkFile struct {
 	size int64
 }
 
-// update brings the copy up to date with the database image i, and returns the chunk files in order. The
-// files exist until the next update, and contain patches only if patch is true. If update fails, it removes
-// the files that it has created.
-func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
+// update brings the copy up to date with the database image i, and returns the chunk files in order. The files exist
+// until the next update. An update that does not fit on the disk writes nothing, and an update that fails removes the
+// files that it has created.
+func (c *chunkedCopy) update(i *image, policy CopyPolicy) ([]chunkFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
@@ -106,38 +142,17 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		return nil, err
 	}
 	size := int64(i.pages) * pageSize
-	used := size - int64(i.free.GetCardinality())*pageSize
-	growth := used - c.used
-	grows := growth > chunkBytes && c.checkSpace != nil
-	if grows {
-		if err := c.checkSpace(growth+roomBesideCopy(i), true); err != nil {
-			return nil, err
-		}
-	}
-	before := slices.Clone(c.files)
-	// After the database has shrunk, rewrite the chunks, because patched files would still contain the
-	// deleted rows.
-	patch = patch && !c.isOversized(size)
-	// Use patches only if the disk has room for twice the database: once for the patches, and once for
-	// rewriting all chunk files later.
-	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
-	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
-	c.files = append(c.files, make([]string, max(0, len(files)-len(c.files)))...)[:len(files)]
-	buf := make([]byte, min(chunkBytes, size))
-	for chunk := range files {
-		bytes, err := c.updateChunk(i, chunk, buf[:min(chunkBytes, size-int64(chunk)*chunkBytes)], patch)
-		if err == nil && grows { // Check again, because concurrent statements also use disk space.
-			err = c.checkSpace(roomBesideCopy(i), true)
-		}
-		if err != nil {
-			clear(c.sizes) // The files can no longer be trusted, because a patch may be incomplete.
-			c.files = before
-			return nil, errors.Join(err, c.removeStale())
-		}
-		files[chunk], c.sizes[chunk] = chunkFile{filepath.Join(c.dir, c.files[chunk]), bytes}, bytes
+	filesBefore, usedBefore := slices.Clone(c.files), c.used.Load()
+	c.resize(size)
+	files, err := c.updateChunks(i, policy)
+	if err != nil {
+		clear(c.sizes) // The files can no longer be trusted, because a patch may be incomplete.
+		c.files = filesBefore
+		c.used.Store(usedBefore)
+		c.owed.Store(int64(c.dirty.GetCardinality()))
+		return nil, errors.Join(err, c.removeStale())
 	}
 	c.dirty.Clear()
-	c.used = used
 	c.size.Store(size)
 	c.largest.Store(max(c.largest.Load(), size))
 	if i.generation != c.generation {
@@ -148,6 +163,35 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	return files, c.removeStale()
 }
 
+// updateChunks plans an update, claims its space, and writes the files.
+func (c *chunkedCopy) updateChunks(i *image, policy CopyPolicy) ([]chunkFile, error) {
+	buf := make([]byte, min(chunkBytes, int64(i.pages)*pageSize))
+	plans, err := c.plan(i, policy, buf)
+	if err != nil {
+		return nil, err
+	}
+	var cost, used int64
+	for _, p := range plans {
+		cost += p.cost()
+		used += p.used
+	}
+	claim, err := c.space.Claim(cost)
+	if err != nil {
+		return nil, err
+	}
+	defer claim.Release()
+	c.owed.Store(0)
+	c.used.Store(used)
+	files := make([]chunkFile, len(plans))
+	for chunk, p := range plans {
+		if c.sizes[chunk], err = c.updateChunk(i, p, buf[:p.length], claim); err != nil {
+			return nil, err
+		}
+		files[chunk] = chunkFile{c.path(chunk), c.sizes[chunk]}
+	}
+	return files, nil
+}
+
 // isOversized reports whether the database has shrunk so much that a retained snapshot might hold a much
 // larger copy of it. size is the current size of the database.
 func (c *chunkedCopy) isOversized(size int64) bool {
@@ -155,42 +199,55 @@ func (c *chunkedCopy) isOversized(size int64) bool {
 	return largest-size >= max(chunkBytes, largest/16)
 }
 
-// roomBesideCopy returns the disk space that must stay free while the snapshot copy grows. It consists of
-// deleteRoom, plus the bytes by which a checkpoint will extend the database file to reach the size of the
-// image i.
-func roomBesideCopy(i *image) int64 {
-	return deleteRoom + max(int64(i.pages)*pageSize-sizeOnDisk(i.db.Name()), 0)
-}
-
-// updateChunk updates the file of a chunk and returns its size. buf has the size of the chunk.
-func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (size int64, err error) {
-	old, first := c.files[chunk], uint32(chunk*chunkPages)
-	if info, err := os.Stat(filepath.Join(c.dir, old)); old != "" && err == nil {
-		size = info.Size()
-	} else {
-		old = "" // The file may have been removed.
+// updateChunk carries out p, and returns the size of the chunk's file. buf has the size of the chunk.
+func (c *chunkedCopy) updateChunk(i *image, p *chunkPlan, buf []byte, claim *space.Claim) (size int64, err error) {
+	if !p.rewrite && len(p.pages) == 0 {
+		return p.size, nil
 	}
-	var pages []uint32
-	next := c.dirty.Iterator()
-	for next.AdvanceIfNeeded(first); next.HasNext() && next.PeekNext() < first+chunkPages; {
-		pages = append(pages, next.Next())
-	}
-	known := size == c.sizes[chunk]
-	patch = patch && size >= chunkBytes && len(buf) == chunkBytes && patchesIn(size)+len(pages) < maxPatches
-	switch {
-	case known && len(pages) == 0 && (patch || size == int64(len(buf))):
-		return size, nil
-	case known && patch:
-		return size + int64(len(pages))*patchBytes, appendPatches(filepath.Join(c.dir, old), i, pages)
-	}
-	if _, err := i.read(buf, first); err != nil {
+	if err := claim.Spend(p.cost()); err != nil {
 		return 0, err
 	}
-	c.files[chunk], err = c.write(chunk, old, buf)
-	if err == nil && i.free.IntersectsWithInterval(uint64(first)+1, uint64(first)+1+chunkPages) {
-		punchZeroPages(filepath.Join(c.dir, c.files[chunk]), 0, buf)
+	if !p.rewrite {
+		return p.size + p.cost(), appendPatches(c.path(p.chunk), p.size, i, p.pages)
 	}
-	return int64(len(buf)), err
+	if _, err := i.read(buf, p.firstPage()); err != nil {
+		return 0, err
+	}
+	c.files[p.chunk] = c.newName(p.chunk)
+	return p.length, durable.WriteSparse(c.path(p.chunk), buf)
+}
+
+// adopt makes the chunk files of a snapshot the copy, so that the next snapshot shares them instead of copying the
+// restored database again. read must read the snapshot's chunks from r in order, and call link before each of them.
+// A file that cannot be linked leaves the previous file of its chunk in place.
+func (c *chunkedCopy) adopt(r io.Reader, size int64, read func(link func(chunk int, size int64) error) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return err
+	}
+	defer c.measure()
+	clear(c.sizes)
+	c.dirty.Clear()
+	c.owed.Store(0)
+	c.resize(min(size, int64(len(c.files))*chunkBytes))
+	if err := c.removeStale(); err != nil {
+		return err
+	}
+	return read(func(chunk int, size int64) error {
+		if chunk == len(c.files) {
+			c.files = append(c.files, "")
+		}
+		old, name := c.files[chunk], c.newName(chunk)
+		if !durable.Link(r, filepath.Join(c.dir, name), size) {
+			return nil
+		}
+		c.files[chunk] = name
+		if old == "" {
+			return nil
+		}
+		return remove(filepath.Join(c.dir, old))
+	})
 }
 
 // replaced records that the database was replaced, so that the next update compares every chunk.
@@ -199,47 +256,6 @@ func (c *chunkedCopy) replaced() {
 	defer c.mu.Unlock()
 	c.generation++
 	clear(c.sizes)
-}
-
-// write stores b in a new file for the given chunk, and returns the file's name. The parameter old names
-// the chunk's existing file, if any. If that file already contains b, its name is returned and nothing is
-// written.
-func (c *chunkedCopy) write(chunk int, old string, b []byte) (name string, err error) {
-	if old != "" {
-		if same, err := equalFile(filepath.Join(c.dir, old), b); same || err != nil {
-			return old, err
-		}
-	}
-	if c.checkSpace != nil {
-		if err := c.checkSpace(int64(len(b)), true); err != nil {
-			return "", err
-		}
-	}
-	c.serial++
-	name = fmt.Sprintf("%06d-%d", chunk, c.serial)
-	return name, durable.Write(filepath.Join(c.dir, name), func(w io.Writer) error {
-		_, err := w.Write(b)
-		return err
-	})
-}
-
-func equalFile(path string, b []byte) (bool, error) {
-	info, err := os.Stat(path)
-	if err != nil || info.Size() != int64(len(b)) {
-		return false, err
-	}
-	f, err := durable.Open(path)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	old := make([]byte, 64<<10)
-	for part := range slices.Chunk(b, len(old)) {
-		if _, err := io.ReadFull(f, old[:len(part)]); err != nil || !bytes.Equal(old[:len(part)], part) {
-			return false, err
-		}
-	}
-	return true, nil
 }
 
 // removeStale removes files that are no longer part of the copy. Snapshots have their own

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"errors"
 	"os"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -16,6 +17,8 @@ const (
 	// node's reserve of disk space. The Raft log needs this room for the record that commits or aborts the
 	// statement.
 	logRoom = 80 << 20
+	// roomPatience is how long a statement waits for the node to free disk space.
+	roomPatience = 20 * time.Second
 )
 
 // A diskGuard watches the file accesses of SQL that runs in the background (see Lane). It interrupts the
@@ -55,18 +58,20 @@ func (g *diskGuard) allows(bytes int, write bool) bool {
 // will enlarge the database file.
 func (g *diskGuard) checkSpace() *fault.Error {
 	w := g.w
-	if w.location.checkSpace == nil || w.location.path == "" {
+	if w.location.space == nil || w.location.path == "" {
 		return nil
 	}
 	if g.walBytes == 0 {
 		g.walBytes = sizeOnDisk(w.location.path + "-wal")
 	}
 	needed := checkedBytes + max(w.c.host.usedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
-	usesReserve := g.approved || record.FreesSpace(g.step.Exec)
-	if usesReserve {
-		needed += logRoom
+	var err error
+	if g.approved || record.FreesSpace(g.step.Exec) {
+		err = w.location.space.Check(needed+logRoom, true)
+	} else {
+		err = w.location.space.MakeRoom(w.ctx, needed, roomPatience)
 	}
-	if f, refused := errors.AsType[*fault.Error](w.location.checkSpace(needed, usesReserve)); refused {
+	if f, refused := errors.AsType[*fault.Error](err); refused {
 		return fault.New(fault.InsufficientStorage, "the statement does not fit: %s", f.Message)
 	}
 	return nil

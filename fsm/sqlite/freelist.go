@@ -1,11 +1,9 @@
 package sqlite
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
@@ -111,29 +109,4 @@ func (w *writer) filledHoles() int64 {
 	allocated, _ := durable.Allocated(info)
 	used := w.c.host.usedPages()
 	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
-}
-
-// punchZeroPages punches a hole in the file at path for each all-zero page in b. The file must contain b at
-// offset. Errors are ignored, because the content is the same either way.
-func punchZeroPages(path string, offset int64, b []byte) {
-	f, err := durable.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	var zeros [pageSize]byte
-	start, end := offset, offset
-	punch := func() {
-		if end > start {
-			_ = durable.PunchHole(f, start, end-start)
-		}
-	}
-	for page := range slices.Chunk(b, pageSize) {
-		if !bytes.Equal(page, zeros[:]) {
-			punch()
-			start = end + pageSize
-		}
-		end += pageSize
-	}
-	punch()
 }

@@ -40,9 +40,8 @@ var ErrReplaying = errors.New("sqlite: the database is ahead of the log's replay
 
 // Frozen is an immutable view of the database after one entry.
 type Frozen struct {
-	// Patch lets the snapshot store changed pages as patches, which older releases cannot read. It must be
-	// set before Encode.
-	Patch bool
+	// CopyPolicy must be set before Encode.
+	CopyPolicy
 
 	s     *Store
 	at    position
@@ -77,6 +76,7 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 	s.w.written.Clear()
 	clear(s.w.chunks)
 	s.uncopied.Store(0)
+	s.pages.written.Store(0)
 	return z, nil
 }
 
@@ -114,7 +114,7 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 		return z.encodePages(emit)
 	}
 	var err error
-	if z.files, err = z.s.copy.update(z.image, z.Patch); err != nil {
+	if z.files, err = z.s.copy.update(z.image, z.CopyPolicy); err != nil {
 		z.s.CheckCorruption(err)
 		return fmt.Errorf("sqlite: copy the database: %w", err)
 	}

@@ -10,12 +10,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // testLane returns a store with an open Lane that has run the given statements.
-func testLane(t *testing.T, checkSpace func(int64, bool) error, statements ...string) (*Store, *Lane) {
+func testLane(t *testing.T, disk *space.Account, statements ...string) (*Store, *Lane) {
 	t.Helper()
-	s, err := Open(Config{Path: filepath.Join(t.TempDir(), "test.db"), Open: true, CheckSpace: checkSpace})
+	s, err := Open(Config{Path: filepath.Join(t.TempDir(), "test.db"), Open: true, Space: disk})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,15 +78,9 @@ func TestCommitAwaitsRepetition(t *testing.T) {
 // disk, because a full disk would stop the node. The transaction's writes must still succeed.
 func TestLaneQueryChecksSpace(t *testing.T) {
 	t.Parallel()
-	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
 	// Simulate a disk on which only the node's reserve of space is free. Writes to the reserve must be
 	// allowed, because the commit needs them if the INSERT takes longer than LongStep.
-	s, l := testLane(t, func(_ int64, usesReserve bool) error {
-		if usesReserve {
-			return nil
-		}
-		return full
-	}, "CREATE TABLE t(x)")
+	s, l := testLane(t, space.New(func() uint64 { return space.Reserve }), "CREATE TABLE t(x)")
 	const spills = "SELECT DISTINCT printf('%05000d', value) FROM generate_series(1, 1000)"
 	q := &Query{SQLStatement: record.SQLStatement{SQL: []byte("SELECT count(*) FROM (" + spills + ")")}}
 	if _, err := l.Query(t.Context(), q); !fault.Is(err, fault.InsufficientStorage) {

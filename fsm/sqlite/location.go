@@ -13,14 +13,15 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs/mvcc"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // location is where the database is stored: in a file or in memory.
 type location struct {
-	path       string                              // the database file; empty for an in-memory database
-	memory     string                              // name of the in-memory database
-	checkSpace func(bytes int64, frees bool) error // Config.CheckSpace; may be nil
-	shrinking  bool                                // true if a new file gets auto-vacuum; see FollowFormat
+	path      string         // the database file; empty for an in-memory database
+	memory    string         // name of the in-memory database
+	space     *space.Account // Config.Space
+	shrinking bool           // true if a new file gets auto-vacuum; see FollowFormat
 
 	// replacing is write-locked while the database is being replaced. Without it, a new connection could
 	// find the old database, no database, or the old database with the new WAL. It is acquired before any
@@ -36,7 +37,7 @@ const (
 )
 
 func newLocation(cfg Config) location {
-	loc := location{path: cfg.Path, checkSpace: cfg.CheckSpace, replacing: &sync.RWMutex{}}
+	loc := location{path: cfg.Path, space: cfg.Space, replacing: &sync.RWMutex{}}
 	if loc.path != "" {
 		return loc
 	}
@@ -81,7 +82,11 @@ func (loc *location) remove() error {
 		mvcc.Create(loc.memory, mvcc.Snapshot{})
 		return nil
 	}
-	return errors.Join(remove(loc.path+"-wal"), remove(loc.path+"-shm"), remove(loc.path))
+	// After a crash, SQLite ignores a WAL without a database, but a database without its WAL could be inconsistent.
+	if err := errors.Join(remove(loc.path), durable.SyncDir(filepath.Dir(loc.path))); err != nil {
+		return err
+	}
+	return errors.Join(remove(loc.path+"-wal"), remove(loc.path+"-shm"))
 }
 
 // quarantine renames an unusable database, so that it can be examined.
@@ -106,6 +111,12 @@ func Quarantine(path string) error {
 	}
 	loc := location{path: path}
 	return errors.Join(durable.RemoveAll(path+copySuffix), loc.quarantine())
+}
+
+// RemoveQuarantined removes what Quarantine has kept of the database at path.
+func RemoveQuarantined(path string) error {
+	path += quarantineSuffix
+	return errors.Join(remove(path), remove(path+"-wal"), remove(path+"-shm"))
 }
 
 // Path returns the file of the database, or "" for an in-memory database.

@@ -29,13 +29,14 @@ const (
 // patchesIn returns the number of patches in a file of this size.
 func patchesIn(size int64) int { return int(max(0, size-chunkBytes) / patchBytes) }
 
-// appendPatches appends the pages with the given indexes to the file of their chunk.
-func appendPatches(path string, i *image, pages []uint32) error {
-	f, err := durable.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+// appendPatches appends the pages with the given indexes to the file of their chunk. size is the length of the file
+// without the incomplete patch that a crash may have left.
+func appendPatches(path string, size int64, i *image, pages []uint32) error {
+	f, err := durable.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(f, min(len(pages)*patchBytes, blockBytes))
+	w := bufio.NewWriterSize(io.NewOffsetWriter(f, size), min(len(pages)*patchBytes, blockBytes))
 	var patch [patchBytes]byte
 	for _, page := range pages {
 		binary.LittleEndian.PutUint32(patch[:], page%chunkPages)

@@ -51,8 +51,8 @@ func (s *Store) Pin() *Pin {
 // growing while any Pin exists. The result is true if the WAL is too long, or if it leaves so little disk
 // space that the node is about to refuse all writes.
 func (s *Store) PinsFillDisk() bool {
-	pages, check := s.readers.walPages.Load(), s.location.checkSpace
-	return pages > maxPinnedPages || pages > restartPages && check != nil && check(pinMargin, false) != nil
+	pages := s.readers.walPages.Load()
+	return pages > maxPinnedPages || pages > restartPages && s.location.space.Check(pinMargin, false) != nil
 }
 
 // Retain adds a reference, and returns p. p may be nil.

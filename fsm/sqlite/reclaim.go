@@ -180,6 +180,7 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 		err = r.withWriter(ctx, func(w *writer) (err error) {
 			worked, err = w.reclaim(p, n == 0 && copied >= 0 && (w.pages == copied || w.pages == 0))
 			r.s.uncopied.Store(int64(len(w.chunks)))
+			r.s.countPages()
 			return err
 		})
 		if err != nil || !worked {

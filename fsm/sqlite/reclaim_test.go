@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 func newShrinkingReplica(t *testing.T) *replica {
@@ -174,19 +175,19 @@ func TestConvert(t *testing.T) {
 }
 
 // TestFailedCopyLeavesNoChunks simulates a disk that fills up while the database is copied for a snapshot.
-// The copy must fail rather than use the space that is reserved for deletes, and must remove the chunk
+// The copy must fail rather than use the space that is reserved for the logs, and must remove the chunk
 // files that it has written.
 func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	t.Parallel()
-	errFull := errors.New("the disk is full")
+	full := true
 	r := newReplica(t, t.TempDir())
 	r.close()
-	s, err := sqlite.Open(sqlite.Config{Path: r.path, CheckSpace: func(bytes int64, _ bool) error {
-		if chunks, _ := filepath.Glob(r.path + ".snapshot/*"); len(chunks) > 0 && bytes > 32<<20 {
-			return errFull
+	s, err := sqlite.Open(sqlite.Config{Path: r.path, Space: space.New(func() uint64 {
+		if chunks, _ := filepath.Glob(r.path + ".snapshot/*"); len(chunks) > 0 && full {
+			return space.Floor
 		}
-		return nil
-	}})
+		return 1 << 40
+	})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,11 +197,11 @@ func TestFailedCopyLeavesNoChunks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(z.Encode(func([]byte) error { return nil }), z.Release()); !errors.Is(err, errFull) {
+	if err := errors.Join(z.Encode(func([]byte) error { return nil }), z.Release()); !space.Lacking(err) {
 		t.Fatal(err)
 	}
 	r.expectAllocated(".snapshot", 0)
-	errFull = nil
+	full = false
 	r.expectIntactCopy()
 }
 

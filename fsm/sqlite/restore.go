@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -14,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Restore reads the database of a snapshot without changing the store: first its blocks and
+// Restore reads the database of a snapshot without changing the store's data: first its blocks and
 // then, unless Local returns true, the attached files. Commit installs it, Discard drops it.
 // It is used by the writer, which applies nothing meanwhile.
 type Restore struct {
@@ -25,10 +26,9 @@ type Restore struct {
 	patches  []int // the number of patches for each chunk; empty if the copy is not patched
 	local    bool
 
-	memory  bytes.Buffer
-	file    *os.File  // the new database, unless the store is in memory
-	to      io.Writer // the writer through which x.file is filled
-	written int64     // the number of bytes in file
+	memory bytes.Buffer
+	file   *os.File  // the new database, unless the store is in memory
+	to     io.Writer // the writer through which x.file is filled
 }
 
 // NewRestore starts a restore.
@@ -59,7 +59,7 @@ func (x *Restore) addDatabase(r *record.Reader) error {
 		x.attached = true
 		x.size = int64(min(r.Uint("size"), 1<<62))
 		for at := int64(0); source == sourcePatched && at < x.size && !r.Failed(); at += chunkBytes {
-			x.patches = append(x.patches, int(min(r.Uint("patches"), maxPatches)))
+			x.patches = append(x.patches, int(min(r.Uint("patches"), math.MaxInt32)))
 		}
 	default:
 		return corrupt("unknown source of the SQL database")
@@ -94,26 +94,54 @@ func (x *Restore) Local() bool {
 	return true
 }
 
+// Size returns the size of the attached database.
+func (x *Restore) Size() int64 { return x.size }
+
 // Read reads the attached files.
 func (x *Restore) Read(r io.Reader) error {
 	if !x.attached {
 		return nil
 	}
+	if _, links := r.(durable.Linker); !links || x.local || x.s.location.path == "" {
+		return x.readChunks(r, func(int, int64) error { return nil })
+	}
+	return x.s.copy.adopt(r, x.size, func(link func(int, int64) error) error { return x.readChunks(r, link) })
+}
+
+// readChunks reads the chunk files. Before each file, it passes the number of the chunk and the size of the file to
+// link.
+func (x *Restore) readChunks(r io.Reader, link func(chunk int, size int64) error) error {
 	buf := make([]byte, min(chunkBytes, x.size))
-	for left, patches := x.size, x.patches; left > 0; left -= chunkBytes {
-		chunk, n := buf[:min(chunkBytes, left)], 0
-		if len(patches) > 0 {
-			n, patches = patches[0], patches[1:]
+	for chunk, left := 0, x.size; left > 0; chunk, left = chunk+1, left-chunkBytes {
+		content, patches := buf[:min(chunkBytes, left)], 0
+		if chunk < len(x.patches) {
+			patches = x.patches[chunk]
 		}
-		err := readPatched(r, chunk, n)
+		err := link(chunk, int64(len(content))+int64(patches)*patchBytes)
+		if err == nil {
+			err = readPatched(r, content, patches)
+		}
 		if err == nil && !x.local {
-			err = x.write(chunk)
+			err = x.write(content)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Drop deletes the database to make room for a snapshot. Replaying is true until a Restore is committed, and nothing
+// may be applied until then. After a crash, the snapshot and the log on disk rebuild the database. The caller
+// excludes readers.
+func (s *Store) Drop() error {
+	if err := s.RollbackLane(); err != nil {
+		return err
+	}
+	err := s.replaceDatabase(s.location.remove)
+	s.at, s.replayUntil = position{}, 0
+	s.replaying.Store(true)
+	return err
 }
 
 // write appends the next bytes of the database. Free pages become holes, as they are in the snapshot.
@@ -127,14 +155,13 @@ func (x *Restore) write(b []byte) error {
 		if err != nil {
 			return err
 		}
-		x.file, x.to = f, durable.Steady(f)
+		x.file, x.to = f, durable.Sparse(f)
 	}
-	if _, err := x.to.Write(b); err != nil {
+	if err := x.s.location.space.Check(int64(len(b)), true); err != nil {
 		return err
 	}
-	punchZeroPages(x.file.Name(), x.written, b)
-	x.written += int64(len(b))
-	return nil
+	_, err := x.to.Write(b)
+	return err
 }
 
 func truncatedError(err error) error {

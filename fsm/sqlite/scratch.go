@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 const (
@@ -40,13 +41,13 @@ const (
 // of the database.
 type scratch struct {
 	vfs.VFS
-	name       string                              // the engine's name for this VFS
-	path       string                              // the path of the database file; empty for an in-memory database
-	checkSpace func(bytes int64, frees bool) error // nil disables the check
-	unlimited  bool                                // maxScratch does not apply
-	used       int64                               // bytes in sorters and temporary tables
-	checked    int64                               // the value of s.used up to which disk space has been checked
-	refused    error                               // the error of checkSpace
+	name      string         // the engine's name for this VFS
+	path      string         // the path of the database file; empty for an in-memory database
+	space     *space.Account // nil disables the check
+	unlimited bool           // maxScratch does not apply
+	used      int64          // bytes in sorters and temporary tables
+	checked   int64          // the value of s.used up to which disk space has been checked
+	refused   error          // the error of the check for disk space
 }
 
 // newScratch returns the scratch VFS for a connection to the database at loc, and the URI to
@@ -91,8 +92,8 @@ func (s *scratch) reserve(bytes int64) error {
 	s.used += bytes
 	if s.used > maxScratch && !s.unlimited {
 		s.refused = errScratch
-	} else if s.checkSpace != nil && s.used > s.checked {
-		if s.refused = s.checkSpace(spaceStep, false); s.refused == nil {
+	} else if s.space != nil && s.used > s.checked {
+		if s.refused = s.space.Check(spaceStep, false); s.refused == nil {
 			s.checked = s.used + spaceStep
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // removeTempDir points the system's temporary directory to a missing path.
@@ -89,8 +90,8 @@ func TestQueryChecksSpace(t *testing.T) {
 	if err := os.WriteFile(left, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
-	s, err := sqlite.Open(sqlite.Config{Path: filepath.Join(dir, "test.db"), Open: true, CheckSpace: func(int64, bool) error { return full }})
+	full := space.New(func() uint64 { return space.Reserve })
+	s, err := sqlite.Open(sqlite.Config{Path: filepath.Join(dir, "test.db"), Open: true, Space: full})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -152,10 +152,10 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 	}
 	c := s.w.c
 	c.setCounters(s.counters)
-	c.authorizer.querying, c.scratch.checkSpace = true, s.w.location.checkSpace
+	c.authorizer.querying, c.scratch.space = true, s.w.location.space
 	r := Reader{readers: pool, c: c, borrowed: true}
 	res, err := r.queryAt(ctx, q)
-	c.authorizer.querying, c.scratch.checkSpace, c.scratch.refused = false, nil, nil
+	c.authorizer.querying, c.scratch.space, c.scratch.refused = false, nil, nil
 	// Only this node runs the query, so it must not affect the transaction. If an error, such as a full
 	// disk, has ended the transaction, rebuild it on a new connection.
 	if r.c == nil || c.host.ioErr != nil || c.host.isDoomed() || c.db.GetAutocommit() {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // Version is the version of the engine and, after the dash, a revision that increases when
@@ -27,11 +29,8 @@ type Config struct {
 	// If Open is true, the database is opened at once, so that it can be queried. Otherwise the first SQL
 	// record opens it.
 	Open bool
-	// CheckSpace returns an error if the disk has no room for the given number of additional bytes. The
-	// parameter frees is true for writes that are allowed to use the node's reserve of disk space. A
-	// snapshot is such a write, because older snapshots can be removed afterwards. If CheckSpace is nil,
-	// space is not checked.
-	CheckSpace func(bytes int64, frees bool) error
+	// Space is the account of the disk. If it is nil, space is not checked.
+	Space *space.Account
 	// Readers is the maximum number of concurrent queries, each with FilesPerReader open files. Further
 	// queries wait. Zero means 64.
 	Readers int
@@ -67,6 +66,7 @@ type Store struct {
 	lastOutdated uint64
 	corrupted    atomic.Bool  // if true, Close quarantines the file
 	uncopied     atomic.Int64 // number of chunks written since the last snapshot
+	pages        pageCounts
 	writerBytes  atomic.Int64 // see Memory
 	heapBytes    atomic.Int64 // see Memory
 
@@ -78,10 +78,11 @@ type Store struct {
 	saved atomic.Uint64
 	entry entry // the state of the entry that is being applied
 
-	lane        *Lane           // set while background SQL owns the writing connection
-	laneTime    time.Duration   // the running time of the background SQL that ended last
-	waiting     context.Context // canceled by StopWaiting
-	stopWaiting context.CancelFunc
+	lane         *Lane           // set while background SQL owns the writing connection
+	laneTime     time.Duration   // the running time of the background SQL that ended last
+	longLaneTime atomic.Int64    // see BackgroundTime
+	waiting      context.Context // canceled by StopWaiting
+	stopWaiting  context.CancelFunc
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
@@ -107,8 +108,9 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
 	s.waiting, s.stopWaiting = context.WithCancel(context.Background())
 	exists, err := s.location.prepare()
-	if err == nil {
-		s.copy, err = openChunkedCopy(s.location.path+copySuffix, s.location.checkSpace)
+	s.copy = &chunkedCopy{}
+	if err == nil && cfg.Path != "" {
+		s.copy, err = openChunkedCopy(s.location.path+copySuffix, cfg.Space)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open: %w", err)
@@ -148,6 +150,7 @@ func (s *Store) open() error {
 	s.w, s.replayUntil = w, newest.entry
 	s.replaying.Store(newest.entry != 0)
 	s.countMemory()
+	s.countPages()
 	return nil
 }
 
@@ -203,6 +206,7 @@ func (s *Store) replaceDatabase(replace func() error) error {
 func (s *Store) disconnect() error {
 	s.readers.invalidate()
 	s.copy.replaced()
+	s.pages.used.Store(0)
 	err := s.checkpointer.pause()
 	if s.w != nil {
 		err = errors.Join(err, s.w.close())

@@ -102,8 +102,19 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 	}
 	l := s.lane
 	session, err := s.closeLane()
+	if s.laneTime >= longLane {
+		s.longLaneTime.Add(int64(s.laneTime))
+	}
 	return session, l.outcomes, err
 }
+
+// longLane is the running time from which a Lane counts towards BackgroundTime. Shorter transactions are too common
+// to take snapshots for.
+const longLane = 100 * time.Millisecond
+
+// BackgroundTime returns the total running time of the long statements and transactions that have been completed in
+// the background. A node that replays the log has to wait for them. It is safe for concurrent use.
+func (s *Store) BackgroundTime() time.Duration { return time.Duration(s.longLaneTime.Load()) }
 
 // overcomeExcess handles a transaction that is committed in the log, but has exceeded a cost limit on this
 // node. It runs the transaction again without cost limits. If the disk is too full for that, it retries

@@ -48,29 +48,14 @@ func (f *Frozen) Size() Size { return f.size }
 // Encode passes the encoded state to emit in blocks. Equal states produce identical blocks. emit must not
 // retain a block.
 func (f *Frozen) Encode(emit func(block []byte) error) error {
-	if err := f.encodeItems(0, emit); err != nil {
-		return err
-	}
-	return f.EncodeRest(emit)
-}
-
-// encodeItems passes blocks of items to emit. It includes only the items with Item.interval >= since, which
-// lets an incremental snapshot omit the items that earlier snapshots have saved.
-func (f *Frozen) encodeItems(since uint32, emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(blockItems)
-	f.items.Scan(func(item *Item) bool {
-		if item.interval < since {
-			return true
-		}
-		w.buf = record.AppendBytes(w.buf, item.Key())
-		w.buf = record.AppendBytes(w.buf, item.Value())
-		w.buf = record.AppendUint(w.buf, item.Revision)
-		w.buf = record.AppendUint(w.buf, item.ExpiresAt)
-		return w.next()
-	})
+	f.items.Scan(w.addItem)
 	w.flush()
-	return w.err
+	if w.err != nil {
+		return w.err
+	}
+	return f.EncodeRest(emit)
 }
 
 // EncodeRest passes everything but the items to emit.
@@ -107,6 +92,15 @@ func (w *blockWriter) begin(kind byte) {
 	w.buf = append(w.buf[:0], kind)
 }
 
+// addItem appends item to a block of items. It returns false after an error.
+func (w *blockWriter) addItem(item *Item) bool {
+	w.buf = record.AppendBytes(w.buf, item.Key())
+	w.buf = record.AppendBytes(w.buf, item.Value())
+	w.buf = record.AppendUint(w.buf, item.Revision)
+	w.buf = record.AppendUint(w.buf, item.ExpiresAt)
+	return w.next()
+}
+
 // next ends the block if it is full. It returns false after an error.
 func (w *blockWriter) next() bool {
 	if len(w.buf) >= blockBytes {
@@ -127,8 +121,11 @@ func (w *blockWriter) flush() {
 type Builder struct {
 	store   *Store
 	lastKey string
-	runs    int
-	closed  bool
+	begun   bool // whether an item was read
+	runs    []Run
+	// generation counts the sequences of runs whose keys ascend. It is 0 if the snapshot has no runs.
+	generation uint32
+	closed     bool
 }
 
 // NewBuilder returns a Builder without any blocks.
@@ -176,11 +173,14 @@ func (b *Builder) Add(block []byte, items []*Item) error {
 }
 
 // NextRun begins the next run (file of items) of an incremental snapshot. Its items replace items with the
-// same keys from earlier runs.
-func (b *Builder) NextRun() {
-	b.lastKey = ""
-	b.runs++
+// same keys from earlier runs. The items that dead marks are skipped.
+func (b *Builder) NextRun(dead Mask) {
+	b.generation = max(b.generation, 1)
+	b.runs = append(b.runs, Run{since: b.generation, until: b.generation + 1, Dead: dead})
 }
+
+// Progress describes the runs that were read.
+func (b *Builder) Progress() Progress { return Progress{Runs: b.runs, next: b.generation + 1} }
 
 // Done reports whether the end block was read.
 func (b *Builder) Done() bool { return b.closed }
@@ -197,13 +197,26 @@ func (b *Builder) Store() (*Store, error) {
 // the same run.
 func (b *Builder) add(item *Item) bool {
 	s, key := b.store, item.Key()
-	if key <= b.lastKey && (b.lastKey != "" || b.runs < 2 && s.Len() > 0) {
+	ascends := key > b.lastKey || !b.begun
+	b.lastKey, b.begun = key, true
+	if len(b.runs) > 0 {
+		run := &b.runs[len(b.runs)-1]
+		if !ascends && run.items == 0 {
+			b.generation++
+			run.since, run.until, ascends = b.generation, b.generation+1, true
+		}
+		dead := run.Dead.has(run.items)
+		run.add(item)
+		if dead {
+			return ascends
+		}
+	}
+	if !ascends {
 		return false
 	}
-	b.lastKey = key
-	item.interval = uint32(b.runs)
+	item.interval = b.generation
 	var old *Item
-	if b.runs < 2 {
+	if b.generation < 2 {
 		s.items.Load(item)
 	} else {
 		old, _ = s.items.Set(item)
@@ -232,7 +245,7 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 		if _, duplicate := s.tombstones.byKey.Get(tombstone{key: key}); duplicate {
 			return corrupt("a key has two tombstones")
 		}
-		if b.runs > 0 { // An incremental snapshot may have saved the item before it was deleted, so remove it.
+		if len(b.runs) > 0 { // An incremental snapshot may have saved the item before it was deleted, so remove it.
 			old, _ := s.items.Delete(pivot(key))
 			s.expiry.replace(old, nil)
 			s.account(old, nil)
@@ -256,7 +269,7 @@ func (b *Builder) end(r *record.Reader) error {
 	}
 	s.tombstones.floor = floor
 	s.size.Deleted = int64(s.tombstones.bytes)
-	s.interval = uint32(b.runs) + 1
+	s.interval = b.generation + 1
 	b.closed = true
 	return nil
 }

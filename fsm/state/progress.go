@@ -2,100 +2,117 @@ package state
 
 import "slices"
 
-// Progress describes the runs of an incremental snapshot. A run is a file of items in key order. The first
-// run has all items, and each later run has the items that were written since the previous run.
+// Progress describes the runs of an incremental snapshot. A run is a file of items in key order. The first snapshot
+// writes all items, and each later snapshot writes the items that have changed. The runs that one snapshot adds form
+// a generation, and divide its items by key.
 //
 // The runs and the latest output of Frozen.EncodeRest together make up the whole state: the tombstones in
 // that output identify the items of the runs that were deleted.
 type Progress struct {
-	runs    []runInfo
-	next    uint32 // the lowest Item.interval whose items are in no snapshot file yet
-	deleted uint64 // the value of tombstones.tail when the first file of items was written
-	written int64  // the value of Size.Written when the newest file of items was written
-}
-
-// runInfo describes one run (file of items) of an incremental snapshot. The run contains the items with
-// Item.interval >= since.
-type runInfo struct {
-	since uint32
-	bytes int64
+	// Runs lists the runs, oldest first. A run may be replaced by runs with its live items.
+	Runs    []Run
+	next    uint32 // the lowest Item.interval whose items are in no run yet
+	written int64  // the value of Size.Written when the newest generation was written
 }
 
 const (
-	// maxAmplification limits the total size of the files of an incremental snapshot, as a multiple of the
-	// size of the live items.
+	// maxAmplification limits the total size of the runs, as a multiple of the size of the live items.
 	maxAmplification = 3
-	// maxRuns limits the number of runs (files of items) in an incremental snapshot. At the limit, the newest
-	// files are merged: mergedRuns of them, plus any preceding files that are no larger than the merged
-	// result. Merging files of similar size means that an item is seldom rewritten, however small the files
-	// are.
-	maxRuns    = 128
-	mergedRuns = 16
+	// maxGenerations limits the number of generations. At the limit, the newest generations are merged:
+	// mergedGenerations of them, plus any preceding generations that are no larger than the result. Merging
+	// generations of similar size means that an item is seldom rewritten, however small they are.
+	maxGenerations    = 128
+	mergedGenerations = 16
 )
 
-// Pending estimates the size in bytes of the file of items that the next incremental snapshot will write.
-func (p *Progress) Pending(size Size) int64 {
-	_, bytes := p.plan(size)
+// Changed returns an upper bound for the size of the items that are in no run.
+func (p *Progress) Changed(size Size) int64 {
+	if len(p.Runs) == 0 {
+		return size.Items
+	}
+	return min(size.Written-p.written, size.Items)
+}
+
+// Plan returns how many runs the next snapshot keeps if disk space is no concern, and the approximate size of the
+// items that it writes.
+func (p *Progress) Plan(size Size) (kept int, bytes int64) {
+	if p.Changed(size)+totalBytes(p.Runs) > maxAmplification*size.Items {
+		return 0, size.Items
+	}
+	return p.PlanWithin(size, maxAmplification*size.Items)
+}
+
+// PlanWithin is like Plan, but merges only to limit the number of generations, and merges at most room bytes.
+func (p *Progress) PlanWithin(size Size, room int64) (kept int, bytes int64) {
+	kept, bytes = len(p.Runs), p.Changed(size)
+	starts := p.generations()
+	if len(starts) < maxGenerations {
+		return kept, bytes
+	}
+	for g := len(starts) - 1; g > 0; g-- {
+		older := totalBytes(p.Runs[starts[g]:kept])
+		if older > room || len(starts)-g > mergedGenerations && older > bytes {
+			break
+		}
+		kept = starts[g]
+		bytes += older
+		room -= older
+	}
+	return kept, min(bytes, size.Items)
+}
+
+// generations returns the position of each generation's first run.
+func (p *Progress) generations() (starts []int) {
+	for i := range p.Runs {
+		if i == 0 || p.Runs[i].since != p.Runs[i-1].since {
+			starts = append(starts, i)
+		}
+	}
+	return starts
+}
+
+func totalBytes(runs []Run) (bytes int64) {
+	for i := range runs {
+		bytes += runs[i].Bytes
+	}
 	return bytes
 }
 
-// plan returns how many of the existing files of items the next snapshot keeps, and the approximate size of
-// the file that the snapshot adds.
-func (p *Progress) plan(size Size) (kept int, bytes int64) {
-	changed := min(size.Written-p.written, size.Items)
-	all := changed
-	for _, run := range p.runs {
-		all += run.bytes
-	}
-	kept = len(p.runs)
-	if kept == 0 || all > maxAmplification*size.Items {
-		return 0, size.Items
-	}
-	if kept == maxRuns {
-		for kept > 1 && (maxRuns-kept < mergedRuns || p.runs[kept-1].bytes <= changed) {
-			kept--
-			changed += p.runs[kept].bytes
-		}
-	}
-	return kept, min(changed, size.Items)
-}
-
-// advance plans the next run (file of items) of an incremental snapshot, for a store that was frozen at the
-// given value of Store.interval. It returns the resulting Progress, the number of existing runs that are
-// kept, and the lowest Item.interval that the new run must include.
-func (p *Progress) advance(size Size, interval uint32) (after Progress, kept int, since uint32) {
-	kept, bytes := p.plan(size)
-	switch {
-	case kept == 0:
-	case kept < len(p.runs):
-		since = p.runs[kept].since
-	default:
-		since = p.next
-	}
-	after = Progress{next: interval + 1, written: size.Written, deleted: p.deleted}
-	after.runs = append(slices.Clone(p.runs[:kept]), runInfo{since: since, bytes: bytes})
-	return after, kept, since
-}
-
-// EncodeRun encodes the next run (file of items) of an incremental snapshot, and passes its blocks to emit.
-// It returns the updated Progress, and how many of the older files are still needed.
-func (f *Frozen) EncodeRun(p Progress, emit func(block []byte) error) (after Progress, kept int, err error) {
-	if f.tombstones.evicted > p.deleted {
-		p = Progress{}
-	}
-	after, kept, since := p.advance(f.size, f.interval)
+// Advance begins the generation that replaces all but the first kept runs of p. It returns the Progress to which the
+// caller must add the runs, and an empty Run that describes the generation.
+func (f *Frozen) Advance(p Progress, kept int) (after Progress, generation Run) {
+	generation = Run{since: p.next, until: f.interval + 1}
 	if kept == 0 {
-		after.deleted = f.tombstones.tail
+		generation.since = 0
+	} else if kept < len(p.Runs) {
+		generation.since = p.Runs[kept].since
 	}
-	return after, kept, f.encodeItems(since, emit)
+	return Progress{next: generation.until, written: f.size.Written}, generation
 }
 
-// Restored returns the Progress of a store that was restored from an incremental snapshot. runs holds the
-// sizes of the snapshot's files of items.
-func Restored(runs []int64) Progress {
-	p := Progress{next: uint32(len(runs)) + 1}
-	for i, bytes := range runs {
-		p.runs = append(p.runs, runInfo{since: uint32(i) + 1, bytes: bytes})
-	}
-	return p
+// Live describes the items of a run that are neither replaced nor deleted.
+type Live struct {
+	Items int
+	Bytes int64
+}
+
+// Live returns the live items of each run of p. It visits all items once.
+func (f *Frozen) Live(p Progress) []Live {
+	live := make([]Live, len(p.Runs))
+	current := p.generations() // for each generation, the run that the scan has reached
+	f.items.Scan(func(item *Item) bool {
+		g, found := slices.BinarySearchFunc(current, item, func(i int, item *Item) int { return p.Runs[i].compareAge(item) })
+		if !found {
+			return true
+		}
+		i := current[g]
+		for p.Runs[i].endsBefore(item) && i+1 < len(p.Runs) && p.Runs[i+1].since == p.Runs[i].since {
+			i++
+		}
+		current[g] = i
+		live[i].Items++
+		live[i].Bytes += item.size()
+		return true
+	})
+	return live
 }

@@ -1,6 +1,9 @@
 package state
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // TestRunsAreMerged takes incremental snapshots at various frequencies while the whole state is overwritten
 // repeatedly. The number and the total size of the runs must stay bounded, and the write amplification must
@@ -12,13 +15,16 @@ func TestRunsAreMerged(t *testing.T) {
 		p, size, total := Progress{}, Size{Items: items}, int64(0)
 		for interval := range uint32(8 * snapshots) {
 			size.Written += items / snapshots
-			after, kept, since := p.advance(size, interval)
-			if kept > 0 && kept < len(p.runs) && since != p.runs[kept].since || kept == len(p.runs) && since != p.next {
-				t.Fatalf("a run of the intervals from %d on replaces all but %d of %+v", since, kept, p)
+			kept, bytes := p.Plan(size)
+			after, run := (&Frozen{size: size, interval: interval}).Advance(p, kept)
+			if kept > 0 && run.since != p.Runs[kept-1].until {
+				t.Fatalf("a run of the intervals from %d on replaces all but %d of %+v", run.since, kept, p)
 			}
-			total += after.runs[kept].bytes
-			if p = after; len(p.runs) > maxRuns {
-				t.Fatalf("%d runs", len(p.runs))
+			run.Bytes = bytes
+			after.Runs = slices.Concat(p.Runs[:kept], []Run{run})
+			total += bytes
+			if p = after; len(p.Runs) > maxGenerations {
+				t.Fatalf("%d runs", len(p.Runs))
 			}
 		}
 		if total > 3*size.Written {

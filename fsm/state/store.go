@@ -24,7 +24,8 @@
 //	memory.go      the size of the items in memory
 //	repack.go      frees replaced items that the trees keep alive
 //	spill.go       the store in a temporary file, for reading backups
-//	progress.go    which items go into the next run of an incremental snapshot
+//	progress.go    which items go into the next runs of an incremental snapshot
+//	run.go         writing a run, and finding its dead items
 package state
 
 import (

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // tryRestore reads a snapshot and discards the restore.
@@ -223,13 +224,13 @@ func TestDrop(t *testing.T) {
 	}
 }
 
-// TestDiskFull checks that when Config.CheckSpace reports a full disk, vacuums fail and graphs are not
+// TestDiskFull checks that when Config.Space reports a full disk, vacuums fail and graphs are not
 // saved, but points can still be written and indexed in memory.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(7, 1))
-	full := fault.New(fault.InsufficientStorage, "full")
-	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 100, CheckSpace: func(int64, bool) error { return full }})
+	full := space.New(func() uint64 { return 0 })
+	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 100, Space: full})
 	b.create("c", 4, record.Cosine)
 	batch := points(rnd, 0, 300, 4)
 	b.put("c", batch...)

@@ -117,6 +117,13 @@ func (u *maintenance) vacuumFinished(number uint64, v vacuumResult) {
 	u.notify()
 }
 
+// backOff postpones automatic vacuums, as a failed vacuum does.
+func (u *maintenance) backOff() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.failed = time.Now()
+}
+
 // backingOff reports whether a vacuum has failed recently. Automatic vacuums then wait.
 func (u *maintenance) backingOff() bool {
 	u.mu.Lock()

@@ -44,17 +44,22 @@ func (k *maintainer) save(c *collection, d *data, slot int, g *hnsw.Graph) error
 	if c.path == "" {
 		return nil
 	}
-	if err := k.s.cfg.CheckSpace(g.Bytes(), false); err != nil {
+	if err := k.s.cfg.Space.MakeRoom(k.ctx, g.Bytes(), roomPatience); err != nil {
 		return err
 	}
+	claim, err := k.s.cfg.Space.Claim(g.Bytes())
+	if err != nil {
+		return err
+	}
+	defer claim.Release()
 	files := slices.Clone(d.graphs)
 	number := c.maintenance.droppedGraph + 1
 	for _, f := range files {
 		number = max(number, f.number()+1)
 	}
 	saved := graphFile{Name: fmt.Sprintf("%s%06d%s", graphPrefix, number, graphSuffix)}
-	err := k.write(c, saved.Name, func(w io.Writer) error {
-		return g.Encode(&counter{w: w, n: &saved.Bytes})
+	err = k.write(c, saved.Name, func(w io.Writer) error {
+		return g.Encode(&counter{w: claim.Writer(w), n: &saved.Bytes})
 	})
 	if err != nil {
 		return err

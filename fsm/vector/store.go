@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/tree"
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // Config holds the settings of the store.
@@ -37,9 +38,9 @@ type Config struct {
 	Resident int64
 	// Cache limits the memory of the metadata indexes. Nil means no limit.
 	Cache *cache.Cache
-	// CheckSpace, if not nil, is called before a graph or a vacuumed file of the given size is written. If
-	// it returns an error, the write is postponed. frees is set if the new file replaces a larger file.
-	CheckSpace func(bytes int64, frees bool) error
+	// Space is the account of the disk, which must have room for a graph or a vacuumed file before it is written. If
+	// it is nil, space is not checked.
+	Space *space.Account
 	// OnGraphSaved is called after a graph was written to disk. A new snapshot then lets the
 	// next start load the graph. It must not block. It may be nil.
 	OnGraphSaved func()
@@ -113,9 +114,6 @@ const (
 func Open(cfg Config) (*Store, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.CheckSpace == nil {
-		cfg.CheckSpace = func(int64, bool) error { return nil }
 	}
 	if cfg.OnGraphSaved == nil {
 		cfg.OnGraphSaved = func() {}

@@ -75,12 +75,13 @@ func (r *Reader) rowMemory() int64 {
 // chunkVectorBytes returns the memory that the vectors of a chunk take while they are not evicted.
 func (r *Reader) chunkVectorBytes(c *chunk) int64 { return alloc.Size(4 * len(c.points) * r.stride) }
 
-// usage holds the memory of one or more collections, in bytes.
+// usage holds the memory and the disk space of one or more collections, in bytes.
 type usage struct {
 	memory    int64 // see Store.Memory
 	footprint int64 // see Store.Footprint
 	offHeap   int64 // see Store.OffHeapBytes
 	resident  int64 // see Store.Resident
+	disk      int64 // see Store.DiskBytes
 }
 
 func (u *usage) add(v usage) {
@@ -88,16 +89,20 @@ func (u *usage) add(v usage) {
 	u.footprint += v.footprint
 	u.offHeap += v.offHeap
 	u.resident += v.resident
+	u.disk += v.disk
 }
 
-func (u *usage) subtract(v usage) { u.add(usage{-v.memory, -v.footprint, -v.offHeap, -v.resident}) }
+func (u *usage) subtract(v usage) {
+	u.add(usage{-v.memory, -v.footprint, -v.offHeap, -v.resident, -v.disk})
+}
 
 // usage measures the committed data of c. The caller must hold Store.mu.
 func (c *collection) usage() usage {
 	r := c.reader(c.stats.newest, 0)
-	u := usage{memory: r.Memory(), footprint: r.Footprint()}
+	u := usage{memory: r.Memory(), footprint: r.Footprint(), disk: r.bytes}
 	for _, g := range c.data.Load().index.Load().graphs {
 		u.offHeap += g.OffHeapBytes()
+		u.disk += g.Bytes()
 	}
 	for _, chunk := range r.chunks {
 		if chunk.extents != nil && chunk.vectors.Load() != nil {

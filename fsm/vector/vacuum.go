@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // A vacuum copies the live rows of a collection to a new table and a new file, while writes and reads
@@ -70,6 +71,9 @@ func (k *maintainer) vacuumIfDue(c *collection) {
 	if dropGraphs {
 		c.maintenance.requestVacuum()
 	}
+	if k.pressed(r) && !c.maintenance.backingOff() {
+		k.requestEarly(c, r)
+	}
 	number, wanted := c.maintenance.pending()
 	if !wanted && (!r.wasteful() || c.maintenance.backingOff()) {
 		return
@@ -99,8 +103,9 @@ type vacuumRun struct {
 	k        *maintainer
 	c        *collection
 	from, to *data
-	rows     []uint32 // new number of each old row, or noRow if it has no live copy
-	copied   uint32   // number of old rows processed so far
+	rows     []uint32     // new number of each old row, or noRow if it has no live copy
+	claim    *space.Claim // the disk space for the new file
+	copied   uint32       // number of old rows processed so far
 }
 
 const noRow = ^uint32(0)
@@ -109,11 +114,12 @@ const noRow = ^uint32(0)
 func (k *maintainer) vacuum(c *collection, dropGraphs bool) (reclaimed int64, err error) {
 	d, r := k.current(c)
 	clean := r.records == r.live
-	if c.path != "" && !clean {
-		// Only the live rows need space in the new file.
-		if err := k.s.cfg.CheckSpace(r.bytes/int64(max(r.rows, 1))*int64(r.live), true); err != nil {
+	m := &vacuumRun{k: k, c: c, from: d}
+	if !clean {
+		if m.claim, err = k.claimVacuum(r); err != nil {
 			return 0, err
 		}
+		defer m.claim.Release()
 	}
 	if dropGraphs {
 		if err := k.dropGraphs(c); err != nil {
@@ -125,7 +131,6 @@ func (k *maintainer) vacuum(c *collection, dropGraphs bool) (reclaimed int64, er
 	if clean {
 		return 0, nil
 	}
-	m := &vacuumRun{k: k, c: c, from: d}
 	if err := m.begin(); err != nil {
 		return 0, fmt.Errorf("vacuum %s: %w", c.name, err)
 	}
@@ -194,6 +199,9 @@ func (m *vacuumRun) copyRows(ctx context.Context, r *Reader) error {
 		}
 		if m.c.maintenance.dropped.Load() {
 			return errDropped
+		}
+		if err := m.claim.Spend(int64(len(m.to.file.buf))); err != nil {
+			return err
 		}
 		if err := errors.Join(m.to.file.flush(), ctx.Err()); err != nil {
 			return err

@@ -1,0 +1,53 @@
+package sqlite
+
+import (
+	"os"
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+// pageCounts describes the database as of the last commit.
+type pageCounts struct {
+	used    atomic.Int64 // the pages that are not free
+	written atomic.Int64 // the pages that were written since the last snapshot began
+}
+
+// countPages updates s.pages. The writer must have begun its transaction.
+func (s *Store) countPages() {
+	s.pages.used.Store(s.w.usedAtStart)
+	s.pages.written.Store(int64(s.w.written.GetCardinality()))
+}
+
+// UsedBytes returns the size of the database without its free pages. It is safe for concurrent use.
+func (s *Store) UsedBytes() int64 { return s.pages.used.Load() * pageSize }
+
+// WALBytes returns the size of the WAL's file. It is safe for concurrent use.
+func (s *Store) WALBytes() int64 { return sizeOnDisk(s.location.path + "-wal") }
+
+// Waste returns how many bytes further thorough snapshots could free. It is safe for concurrent use.
+func (s *Store) Waste() int64 { return s.copy.waste.Load() }
+
+// Uncopied estimates the fewest bytes with which the next snapshot can update its copy of the database. It is safe
+// for concurrent use.
+func (s *Store) Uncopied() int64 {
+	used := s.UsedBytes()
+	changed := (s.pages.written.Load() + s.copy.owed.Load()) * patchBytes
+	// After a restart, the changed pages are unknown, but the growth is not.
+	return max(min(changed, used), used-s.copy.used.Load())
+}
+
+// Debt returns the disk space that the committed data needs beyond its present files, for the next checkpoint and the
+// next snapshot. It is safe for concurrent use.
+func (s *Store) Debt() int64 {
+	info, err := os.Stat(s.location.path)
+	if err != nil {
+		return 0
+	}
+	allocated, _ := durable.Allocated(info)
+	wal := s.readers.walPages.Load() * pageSize
+	checkpoint := min(max(s.UsedBytes()-allocated, 0), wal)
+	// The WAL of a large statement is truncated before long, so the snapshot can have its space.
+	returned := max(min(wal, s.WALBytes())-restartPages*pageSize, 0)
+	return checkpoint + max(s.Uncopied()-returned, 0)
+}
