@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // usage returns the disk usage of a directory. Hard links to one file count once.
@@ -55,7 +55,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 		c.LogBytes, c.Events.SegmentBytes, c.Events.Retention, c.Events.Expendable = 16<<20, 8<<20, 100, true
 		c.FreeSpace = func(string) (uint64, error) {
 			used, err := usage(c.Dir)
-			return host.DiskReserve + room - min(used, host.DiskReserve+room), err
+			return space.Reserve + room - min(used, space.Reserve+room), err
 		}
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -14,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/backup"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/node/reserve"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -22,7 +23,7 @@ type Health struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
 	log       *slog.Logger
-	disk      *host.Disk
+	reserves  *reserve.Reserves
 	memory    *host.Memory
 	failure   *failure
 	rebuilder *integrity.Rebuilder
@@ -85,7 +86,7 @@ func (h *Health) LocalChecks() []Check {
 		return []Check{{Name: "data", Err: errors.New(halt.Message)}}
 	}
 	voters := Check{Name: "voters", Warning: h.replica.Members.MissingVotes()}
-	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember(), voters}
+	checks := []Check{h.reserves.DiskHealth(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember(), voters}
 	if delay := h.replica.Delay(); delay != "" {
 		checks = append(checks, Check{Name: "replication", Warning: delay})
 	}

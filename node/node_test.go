@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/testenv"
-	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // settings configures the node of a test.
@@ -252,7 +252,7 @@ func TestLowDisk(t *testing.T) {
 	if _, err := n.State.Put(ctx, put("k", "1"), nil); err != nil {
 		t.Fatal(err)
 	}
-	for _, left := range []uint64{host.DiskReserve - 1, 0} {
+	for _, left := range []uint64{space.Reserve - 1, 0} {
 		free.Store(left)
 		testenv.WaitFor(t, func() error {
 			if _, err := n.State.Put(ctx, put("k", "1"), nil); !fault.Is(err, fault.InsufficientStorage) {

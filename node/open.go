@@ -158,6 +158,7 @@ func (b *builder) openDir() (configured *replication.JoinSetting, err error) {
 func (b *builder) storeConfig() fsm.Config {
 	c := fsm.Config{
 		Dir:              b.cfg.Dir,
+		Space:            b.disk.Account,
 		IncrementalBytes: b.hooks.ManyKeys,
 		Clocks:           b.clock.sources(),
 		Events:           b.cfg.Events,
@@ -169,15 +170,9 @@ func (b *builder) storeConfig() fsm.Config {
 	c.Events.Damaged = b.damaged.Report
 	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.Notify, b.compactor.graphSaved.Notify
 	c.Vectors.Resident = cmp.Or(c.Vectors.Resident, b.memory.ForVectorsAtStart())
-	if c.Dir != "" {
-		c.Space = space.New(func() uint64 {
-			free, _ := b.disk.FreeSpace(c.Dir)
-			return free
-		})
-		if c.Events.Expendable {
-			perSegment := int64(b.disk.DefaultShare()) / int64(max(c.Events.Retention, 1))
-			c.Events.SegmentBytes = min(c.Events.SegmentBytes, perSegment)
-		}
+	if c.Dir != "" && c.Events.Expendable {
+		perSegment := int64(b.disk.DefaultShare()) / int64(max(c.Events.Retention, 1))
+		c.Events.SegmentBytes = min(c.Events.SegmentBytes, perSegment)
 	}
 	return c
 }
@@ -194,6 +189,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		Machine:        h.Machine(b.store),
 		MachineVersion: fsm.Version,
 		LogEnds:        b.store.LogEnds,
+		BackgroundTime: b.store.SQL().BackgroundTime,
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
 		Pace:           b.pace,
@@ -212,11 +208,13 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 			Steady:      h.Steady,
 		},
 		Disk: replication.Disk{
-			Admit:      b.admit,
-			Urgency:    reserve.UrgencyOf,
-			NearlyFull: b.disk.NeedsCleanup,
-			Full:       b.disk.Full,
-			FreeSpace:  b.disk.FreeSpace,
+			Admit:          b.admit,
+			Urgency:        reserve.UrgencyOf,
+			Space:          b.disk.Account,
+			Waste:          b.store.Waste,
+			PrepareInstall: b.prepareInstall,
+			Full:           b.disk.Full,
+			FreeSpace:      b.disk.FreeSpace,
 		},
 		Retention: replication.Retention{
 			LogBytes: c.LogBytes, KeepLog: c.Backup.To.Name != "", TrailingLogs: h.TrailingLogs,
@@ -248,7 +246,19 @@ func (b *builder) admit(urgency write.Urgency) error {
 	if err := contested(n.fsm, n.replica); err != nil {
 		return err
 	}
+	if urgency == write.Growing {
+		n.Reserves.AwaitRoom(n.loops)
+	}
 	return n.Reserves.Admit(urgency)
+}
+
+// prepareInstall is called before a snapshot is received that may not fit on the disk.
+func (b *builder) prepareInstall(ctx context.Context, bytes int64) error {
+	n := b.node.Load()
+	if n == nil {
+		return errStarting
+	}
+	return n.Reserves.PrepareInstall(ctx, bytes)
 }
 
 // pace is called on the leader before each entry is appended to the log.
@@ -278,9 +288,11 @@ func (b *builder) info() []byte {
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
 		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, Indexing: isIndexing(b.store),
-		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(),
+		DiskState: b.disk.State(), DiskNear: b.disk.Near(), DiskFull: b.disk.Free() < space.ForDeletes,
 		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
 	}
+	i.DiskLow = i.DiskState == space.Low
+	i.DiskFree, _, i.DiskReserve = b.disk.Usage()
 	i.Memory, i.MemoryLimit = b.memory.Usage()
 	i.TableRoom = b.memory.ForTables()
 	if b.hooks.FirstFormat {
@@ -289,7 +301,8 @@ func (b *builder) info() []byte {
 	if n != nil {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()
-		i.DiskUse, i.StaleMS = n.Reserves.DiskUse(), n.Staleness().Milliseconds()
+		i.DiskUse, i.DiskFootprint = n.Reserves.DiskUse()
+		i.StaleMS = n.Staleness().Milliseconds()
 	}
 	return i.Encode()
 }
@@ -328,7 +341,8 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	}
 	n.Reserves = reserve.New(reserve.Config{
 		Store: store, Replica: replica, Members: members, Disk: b.disk, Memory: b.memory, Logger: log,
-		Rebuilder: b.rebuilder, Checksum: n.Checksum, OnMeasured: n.bounds.observe, WaitingBytes: n.waitingBytes, InMemory: cfg.Dir == "",
+		Rebuilder: b.rebuilder, OnMeasured: n.bounds.observe, WaitingBytes: n.waitingBytes, InMemory: cfg.Dir == "",
+		StartOver: func(ctx context.Context) error { return n.Integrity.RebuildForSpace(ctx) },
 	})
 	n.Integrity = integrity.NewMonitor(integrity.Config{
 		Store: store, Replica: replica, Members: members, Rebuilder: b.rebuilder, Logger: log,
@@ -346,7 +360,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		LeaderProgress: members.LeaderBackup,
 	}, log)
 	n.Health = &Health{
-		store: store, replica: replica, log: log, disk: b.disk, memory: b.memory,
+		store: store, replica: replica, log: log, reserves: n.Reserves, memory: b.memory,
 		failure: n.failure, rebuilder: b.rebuilder, apiKey: b.apiKey, backups: n.Backups, extra: cfg.Checks,
 		started: time.Now(),
 	}
@@ -376,7 +390,7 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
 	followPriorities := func(ctx context.Context) { n.Members.FollowPriorities(ctx, b.cfg.Priority) }
 	collectContacts := func(ctx context.Context) { n.Members.CollectContacts(ctx, b.cfg.Dir) }
-	loops = append(loops, n.Reserves.Clean, n.Reserves.React, n.Reserves.ReclaimSQL)
+	loops = append(loops, n.Reserves.DiskLoops()...)
 	loops = append(loops, n.Backups.Run, runClock, followPriorities, collectContacts)
 	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.fsm, n.replica.Snapshots))
 }

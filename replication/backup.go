@@ -43,7 +43,7 @@ type BackupFile = storage.SnapshotFile
 func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
 	take := b.raft.Snapshot
 	if from == nil {
-		take, from = b.raft.WholeSnapshot, func(BackupFile) int64 { return 0 }
+		take, from = b.raft.CompactSnapshot, func(BackupFile) int64 { return 0 }
 	}
 	if b.inMemory {
 		index, files, content, err := b.storage.TakeTemporary(func() error { return take(b.running) }, from)

@@ -12,6 +12,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/machine"
@@ -61,6 +62,8 @@ type Config struct {
 	MachineVersion string
 	// LogEnds is called by Open with the index of the last entry in the stored log, before Machine is used.
 	LogEnds func(index uint64)
+	// BackgroundTime is machine.Config.BackgroundTime, and may be nil.
+	BackgroundTime func() time.Duration
 	// Divergence handles a Machine whose state differs from the leader's.
 	Divergence Divergence
 	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the
@@ -108,14 +111,18 @@ type Network struct {
 // Disk is the policy for a disk that fills up.
 type Disk struct {
 	// Admit is called on the leader before records are written, with the lowest urgency among those
-	// records. If it returns an error, the records are refused.
+	// records. If it returns an error, the records are refused. It may block while space is being freed.
 	Admit func(write.Urgency) error
 	// Urgency classifies a record for Admit. The higher its urgency, the less free space a record needs to be
 	// accepted.
 	Urgency func(record []byte) write.Urgency
-	// NearlyFull reports whether disk space is low. The replica then keeps one snapshot instead of two, and
-	// a shorter log.
-	NearlyFull func() bool
+	// Space is the account of the disk. If it is nil, the space is unlimited.
+	Space *space.Account
+	// Waste returns how much disk space further whole snapshots would free. Nil means none.
+	Waste func() int64
+	// PrepareInstall is called before a snapshot of the given size is received, unless the disk has ample space. It
+	// makes room, or returns an error to refuse the snapshot. It is required if Space is set.
+	PrepareInstall func(ctx context.Context, bytes int64) error
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
 	// FreeSpace returns how many bytes can still be written to a directory.
@@ -147,6 +154,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Pace == nil {
 		c.Pace = func(context.Context, int) {}
+	}
+	if c.Disk.Waste == nil {
+		c.Disk.Waste = func() int64 { return 0 }
 	}
 	if c.Rank == nil {
 		c.Rank = func([]byte) (int, bool) { return 0, false }

@@ -262,11 +262,10 @@ func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger)
 			Steady:      func() time.Duration { return time.Since(began) },
 		},
 		Disk: Disk{
-			Admit:      func(write.Urgency) error { return nil },
-			Urgency:    func([]byte) write.Urgency { return write.Growing },
-			Full:       func() bool { return false },
-			NearlyFull: func() bool { return false },
-			FreeSpace:  func(string) (uint64, error) { return 1 << 40, nil },
+			Admit:     func(write.Urgency) error { return nil },
+			Urgency:   func([]byte) write.Urgency { return write.Growing },
+			Full:      func() bool { return false },
+			FreeSpace: func(string) (uint64, error) { return 1 << 40, nil },
 		},
 	}
 }

@@ -1,9 +1,9 @@
 // Package replication uses hashicorp/raft to replicate a log of opaque bytes to all members of a cluster. It does
 // not interpret the data; a StateMachine does.
 //
-// A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go), and halts if
-// its data has diverged from the leader's data (halt.go, rebuild.go). Each package uses only the packages in the
-// rows below it.
+// A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go), makes room for
+// the leader's snapshots (room.go), and halts if its data has diverged from the leader's data (halt.go, rebuild.go).
+// Each package uses only the packages in the rows below it.
 //
 //	snapshot                           when to take snapshots, and to compact the log
 //	write, read, failover, membership  group commit; the read index; replacing a leader; managing members
@@ -154,7 +154,7 @@ func (r *Replica) openStorage() (err error) {
 		Self: raft.Server{
 			ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.Network.Address), Suffrage: raft.Voter,
 		},
-		Dir: cfg.Dir, LogBytes: cfg.Retention.LogBytes, FreeSpace: cfg.Disk.FreeSpace,
+		Dir: cfg.Dir, LogBytes: cfg.Retention.LogBytes, FreeSpace: cfg.Disk.FreeSpace, Space: cfg.Disk.Space,
 		Failpoint: cfg.Failpoint, Fatal: r.fail,
 		Logger: cfg.Logger, WalLogger: consensus.NewLogger(cfg.Logger, "raft.wal"),
 	})
@@ -200,6 +200,7 @@ func (r *Replica) openMachine() error {
 	r.machine = machine.New(r.cfg.Machine, machine.Config{
 		Cluster: r.identity.Cluster(), FirstIndex: first, Traced: r.cfg.Tracer != nil,
 		OnCluster: r.Self.AdoptCluster, OnConfiguration: r.Self.Configured, OnRestore: r.restored,
+		BeforeRestore: r.prepareRestore, BackgroundTime: r.cfg.BackgroundTime,
 		OnApplied: r.storage.Applied.Note, Fatal: r.Halter.applyFailed, Failpoint: r.cfg.Failpoint,
 	})
 	return nil
@@ -229,6 +230,7 @@ func (r *Replica) wire(reroute task.Signal) {
 		ID: cfg.ID, Storage: r.storage, Machine: r.machine, Port: r.port,
 		Timeouts: cfg.Timeouts, TrailingLogs: cfg.Retention.TrailingLogs, LogBytes: cfg.Retention.LogBytes,
 		ClusterID: r.identity.Cluster, Confirmed: r.Self.Confirmed, DiskFull: cfg.Disk.Full,
+		Space: cfg.Disk.Space, Waste: cfg.Disk.Waste, PrepareInstall: r.prepareInstall,
 		OnLeaderChange: reroute.Notify,
 		Tasks:          r.tasks, Logger: log, Failpoint: cfg.Failpoint,
 	})
@@ -255,7 +257,7 @@ func (r *Replica) wire(reroute task.Signal) {
 
 	r.Snapshots = snapshot.New(snapshot.Config{
 		Retention: cfg.Retention, ID: cfg.ID, Raft: r.raft, Storage: r.storage, Machine: r.machine,
-		Cost: cfg.Machine.SnapshotCost, DiskNearlyFull: cfg.Disk.NearlyFull, Members: r.Members.List,
+		Cost: cfg.Machine.SnapshotCost, Space: cfg.Disk.Space, Members: r.Members.List,
 		Tasks: r.tasks, Logger: log,
 	})
 	r.Backups = &Backups{

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/node/backup"
 )
 
@@ -43,6 +44,14 @@ type Info struct {
 	DiskFull bool `json:"disk_full,omitempty"`
 	// DiskFree is the free disk space in bytes, or zero if it is unknown.
 	DiskFree uint64 `json:"disk_free,omitempty"`
+	// DiskState says whether writes must wait while the member frees disk space.
+	DiskState space.State `json:"disk_state,omitempty"`
+	// DiskNear is true if DiskState could change within a second.
+	DiskNear bool `json:"disk_near,omitempty"`
+	// DiskReserve is the free disk space below which the member refuses writes. It is zero before version 0.6.
+	DiskReserve uint64 `json:"disk_reserve,omitempty"`
+	// DiskFootprint is the disk space that a copy of the member's data needs, or zero if it is unknown.
+	DiskFootprint int64 `json:"disk_footprint,omitempty"`
 	// MemoryLow describes a memory shortage, as a phrase to append to the member's id. It is empty if there
 	// is no shortage.
 	MemoryLow string `json:"memory_low,omitempty"`

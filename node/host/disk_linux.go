@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// space returns the bytes available to this process and the total size of the file system that holds dir. Linux
+// diskSpace returns the bytes available to this process and the total size of the file system that holds dir. Linux
 // reports both values in units of Frsize, which may be smaller than the block size Bsize.
-func space(dir string) (free, total uint64, err error) {
+func diskSpace(dir string) (free, total uint64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, 0, err

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// space returns the space on the file system of dir in bytes: what this process may
+// diskSpace returns the space on the file system of dir in bytes: what this process may
 // use, and the total.
-func space(dir string) (free, total uint64, err error) {
+func diskSpace(dir string) (free, total uint64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, 0, err

@@ -22,9 +22,14 @@ type diskPart struct {
 const namedParts = 4
 
 // Explain names what takes the most space on the disk, and says how to free it. sqlPath is the file of the SQL
-// database. Explain reads all directories of the node.
-func (d *Disk) Explain(sqlPath string) string {
+// database, and vacuumFits says whether deleting vectors can free space. Explain reads all directories of the node.
+func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 	in := func(name string) string { return filepath.Join(d.dir, name) }
+	vectorAdvice := "drop vector collections"
+	if vacuumFits {
+		vectorAdvice = "delete vectors or drop their collections"
+	}
+	halted, _ := filepath.Glob(in("halted-*"))
 	// A file with several hard links is counted only in the first part that contains it.
 	parts := []diskPart{
 		{
@@ -32,15 +37,16 @@ func (d *Disk) Explain(sqlPath string) string {
 			advice: "drop or empty SQL tables",
 		},
 		{name: "the WAL of SQL", paths: []string{sqlPath + "-wal"}, advice: "end long SQL transactions and queries"},
-		{name: "vectors", paths: []string{in("vectors")}, advice: "delete vectors or drop their collections"},
+		{name: "vectors", paths: []string{in("vectors")}, advice: vectorAdvice},
 		{name: "the stream history", paths: []string{in("events")}, advice: "lower or unset WAL_RETENTION_SEGMENTS"},
 		{
 			name: "snapshots", paths: []string{in("state"), in("raft/snapshots")},
 			advice: "delete data such as keys and documents",
 		},
 		{name: "the Raft log", paths: []string{in("raft")}, advice: "delete data or lower RAFT_LOG_MAX_BYTES"},
+		{name: "the data from before a rebuild", paths: halted, advice: "move the directories halted-* elsewhere"},
 	}
-	other := diskPart{name: "other files", advice: "remove other files", bytes: int64(d.Total()) - int64(d.Free())}
+	other := diskPart{name: "other files", advice: "remove other files", bytes: int64(d.total.Load()) - d.Free()}
 	seen := map[uint64]bool{}
 	for i := range parts {
 		for _, path := range parts[i].paths {
@@ -58,6 +64,15 @@ func (d *Disk) Explain(sqlPath string) string {
 		}
 	}
 	return fmt.Sprintf("it uses %s: %s", strings.Join(sizes, ", "), strings.Join(advice[:min(2, len(advice))], ", "))
+}
+
+// StoreBytes returns the disk space of the node's stores, log and snapshots. sqlPath is the file of the SQL database.
+func (d *Disk) StoreBytes(sqlPath string) (bytes int64) {
+	seen := map[uint64]bool{}
+	for _, name := range StoreDirs() {
+		bytes += allocatedUnder(filepath.Join(d.dir, name), seen)
+	}
+	return bytes + allocatedUnder(sqlPath, seen)
 }
 
 // allocatedUnder returns the disk space of the files under path whose inodes are not in seen, and adds

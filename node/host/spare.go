@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // A node must write a few small files to start. While there is enough free space, it
@@ -17,7 +19,7 @@ const (
 
 // ReleaseSpare deletes the spare file if the disk is full.
 func (d *Disk) ReleaseSpare() error {
-	if !d.Below(spareBytes) {
+	if d.Free() >= spareBytes {
 		return nil
 	}
 	if err := os.Remove(filepath.Join(d.dir, spareFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -29,7 +31,7 @@ func (d *Disk) ReleaseSpare() error {
 
 // CreateSpare creates the spare file if it is missing and there is enough free space.
 func (d *Disk) CreateSpare() error {
-	if d.dir == "" || d.Below(cleanupThreshold+spareBytes) {
+	if d.dir == "" || d.Available() < space.Cleanup+spareBytes {
 		return nil
 	}
 	f, err := os.OpenFile(filepath.Join(d.dir, spareFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

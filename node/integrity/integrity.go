@@ -22,8 +22,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// ErrDamaged is wrapped by the error of a node that stopped because its data is damaged, or because an
-// operator requested a rebuild. Opening the node again starts the rebuild.
+// ErrDamaged is wrapped by the error of a node that stopped because its data is damaged, or that needs a
+// rebuild for another reason. Opening the node again starts the rebuild.
 var ErrDamaged = errors.New("the data of this node is damaged")
 
 // IsDamage reports whether err means that a file does not contain what was written.
@@ -164,6 +164,17 @@ func (in *Monitor) RebuildOnRequest(ctx context.Context) error {
 		return err
 	}
 	time.AfterFunc(replyTime, func() { in.cfg.Stop.Report(err) })
+	return nil
+}
+
+// RebuildForSpace schedules a rebuild that begins by deleting the data, and stops this node. The caller must have made
+// sure that a majority of the voters is up to date without this node.
+func (in *Monitor) RebuildForSpace(ctx context.Context) error {
+	err := in.ScheduleRebuild(ctx, errNoRoom)
+	if !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	in.cfg.Stop.Report(err)
 	return nil
 }
 

@@ -34,7 +34,11 @@ const (
 	haltedPrefix = "halted-"
 )
 
-var errRequested = errors.New("an operator has requested the rebuild")
+// These are the reasons for a rebuild other than damage.
+var (
+	errRequested = errors.New("an operator has requested the rebuild")
+	errNoRoom    = errors.New("the disk has no room to catch up beside the old data")
+)
 
 // asideName returns the name of a directory for the data that is replaced.
 func asideName(dir string, reason error) string {
@@ -52,6 +56,8 @@ type Plan struct {
 	NonVoter bool     `json:"non_voter,omitempty"`
 	Aside    string   `json:"aside"`           // the directory for the damaged data
 	Moved    bool     `json:"moved,omitempty"` // the data was moved to Aside
+	// Discard is true if the old data is deleted before the copy begins, because the copy needs its space.
+	Discard bool `json:"discard,omitempty"`
 }
 
 func readRebuildPlan(dir string) (*Plan, error) {
@@ -94,8 +100,11 @@ func (r *Rebuilder) FreeSpace() error {
 	if r.Running() != nil {
 		return nil
 	}
-	return r.removeSetAside("")
+	return r.RemoveDamaged()
 }
+
+// RemoveDamaged is like FreeSpace, but includes the damaged data of the rebuild in progress.
+func (r *Rebuilder) RemoveDamaged() error { return r.removeSetAside("") }
 
 // Schedule arranges that the next start replaces the damaged data of this node, and returns the error with which
 // the node should stop. contacts lists the peer addresses of the members to copy from. If contacts is empty, no
@@ -106,10 +115,11 @@ func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) err
 			"restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
 	}
 	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter, Aside: asideName(r.dir, reason)}
+	p.Discard = errors.Is(reason, errNoRoom)
 	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}
-	if !errors.Is(reason, errRequested) {
+	if !errors.Is(reason, errRequested) && !p.Discard {
 		r.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members",
 			"reason", reason)
 	}
@@ -132,10 +142,24 @@ func (r *Rebuilder) Resume(sqlPath string) (*Plan, error) {
 			return nil, err
 		}
 	}
+	if p.Discard {
+		if err := r.discard(sqlPath); err != nil {
+			return nil, fmt.Errorf("remove the old data: %w", err)
+		}
+	}
 	r.log.Warn("the data of this node is being replaced with a copy from the other members",
 		"reason", p.Reason, "old_data", filepath.Join(r.dir, p.Aside))
 	r.plan.Store(p)
 	return p, nil
+}
+
+// discard deletes the data that setAside has moved.
+func (r *Rebuilder) discard(sqlPath string) error {
+	err := r.RemoveDamaged()
+	if sqlPath != "" {
+		err = errors.Join(err, sqlite.RemoveQuarantined(sqlPath))
+	}
+	return err
 }
 
 // setAside moves the data to the directory name, which may already contain some of it.

@@ -5,84 +5,163 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
-	"github.com/kissvdb/kissvdb/node/host"
 )
 
 const (
-	// cleanupInterval is how often the free space is checked while less than ampleSpace is free. Otherwise
-	// the longer Interval is enough, because a node cannot write that much between two checks.
+	// cleanupInterval is how often the disk is measured while less than ampleSpace is available. Otherwise
+	// the longer Interval is enough, because a node cannot write that much between two measurements.
 	cleanupInterval = time.Second / 8
-	ampleSpace      = 8 * host.DiskReserve
-	// cleanupPause is the minimum time after any snapshot before the cleaner takes a snapshot to free
-	// space.
-	cleanupPause = time.Second
-	// cleanupShare throttles the cleaner's snapshots. After a snapshot that took the time d, the cleaner's next
-	// snapshot is due after cleanupPause + cleanupShare*d.
-	cleanupShare = 10
+	ampleSpace      = 8 * space.Reserve
+	// Unless something waits for the cleaner, a round that took the time d is followed by a pause of cleanupPause +
+	// cleanupShare*d, and at most longestCleanupPause. The pause ends once writes have used cleanupBytes.
+	cleanupPause        = time.Second
+	cleanupShare        = 10
+	longestCleanupPause = 30 * time.Second
+	cleanupBytes        = 48 << 20
 	// cleanupRetry is the pause after a failure.
 	cleanupRetry = 10 * time.Second
+
+	// A round waits for up to walPatience until SQLite's WAL is smaller than smallWAL.
+	smallWAL    = 32 << 20
+	walPatience = 2 * time.Second
 )
 
-// cleaner frees space while the disk is nearly full. It removes the damaged data that rebuilds have set
-// aside, all snapshots but one, half of the log, and finally the oldest events. Streams that need the
+// cleaner frees space while the disk is nearly full. It removes the damaged data that rebuilds have set aside, all
+// snapshots but one, half of the log, replaced and deleted data, and finally the oldest events. Streams that need the
 // removed events report a gap.
 type cleaner struct {
 	*Config
+	account space.Cleaner
 
-	saved          uint64    // offset of the newest event in a snapshot
-	heldBySnapshot bool      // true if a snapshot still holds the files of removed events
-	nextSnapshot   time.Time // the earliest time for the next snapshot
+	last round // used only by compact
 }
 
-func (c *cleaner) run(ctx context.Context) {
-	for task.Sleep(ctx, c.interval()) {
-		c.Disk.Measure()
-		if !c.Disk.NeedsCleanup() {
-			continue
-		}
-		if err := c.clean(ctx); err != nil && ctx.Err() == nil {
-			c.Logger.Warn("low disk: cannot free space yet", "error", err)
-			task.Sleep(ctx, cleanupRetry)
-		}
-	}
+// A round of the cleaner takes one snapshot, which pays the node's debt and lets go of the files that only the previous
+// snapshot has kept.
+type round struct {
+	began, next time.Time // next is when the pause after the round ends
+	index       uint64    // the last applied entry at the beginning
+	available   int64     // the available space at the end
+	waste       int64     // the result of fsm.FSM.Waste at the end
+	failed      bool
+	unfinished  bool // whether another round would free more space
+	futile      bool // whether nothing was left to remove, and nothing was about to give space back
 }
 
-// interval returns when to check the free space again.
-func (c *cleaner) interval() time.Duration {
-	if c.Disk.Below(ampleSpace) {
+// interval returns when to measure the disk again.
+func (c *Config) interval() time.Duration {
+	if c.Disk.Available() < ampleSpace {
 		return cleanupInterval
 	}
 	return Interval
 }
 
-func (c *cleaner) clean(ctx context.Context) error {
-	if err := errors.Join(c.Rebuilder.FreeSpace(), c.Replica.Snapshots.MakeRoom(ctx)); err != nil {
-		return err
-	}
-	events := c.Store.Events()
-	if saved := events.Saved(); saved > c.saved {
-		// A new snapshot has been taken. Unlike the previous snapshot, it has no hard links to the event files
-		// that were removed earlier, so their space may be free now. Measure again before removing more events.
+// discard removes the files that can go without a new snapshot, until ctx ends. It is separate from compact, which
+// has to wait while an entry is being applied, and that entry may itself be waiting for space.
+func (c *cleaner) discard(ctx context.Context) {
+	for task.Sleep(ctx, c.interval()) {
 		c.Disk.Measure()
-		c.saved = saved
-		c.heldBySnapshot = events.Shrink(int64(host.DiskWarning)-int64(c.Disk.Free())) > 0
-		c.nextSnapshot = time.Now().Add(cleanupPause)
-		if c.heldBySnapshot {
-			c.Logger.Warn("low disk: removed the oldest events early", "oldest", events.Oldest())
+		if !c.Disk.NeedsCleanup() {
+			continue
 		}
-		return nil
+		c.Store.Vectors().FreeDiskSpace()
+		if err := errors.Join(c.Rebuilder.FreeSpace(), c.Replica.Snapshots.MakeRoom(ctx)); err != nil && ctx.Err() == nil {
+			c.Logger.Warn("low disk: cannot remove old files yet", "error", err)
+			task.Sleep(ctx, cleanupRetry)
+		}
 	}
-	start, written := time.Now(), c.Store.Offset() > c.saved
-	if start.Before(c.nextSnapshot) || !written && !c.heldBySnapshot {
-		return nil
+}
+
+// compact runs rounds while the disk needs a cleanup, until ctx ends. It gives up on those who wait for space after two
+// futile rounds, the second of which has covered whatever was written during the first.
+func (c *cleaner) compact(ctx context.Context) {
+	for task.Sleep(ctx, c.interval()) {
+		if !c.Disk.NeedsCleanup() {
+			c.last = round{}
+			c.account.SetInsolvent(false)
+			continue
+		}
+		if !c.due() {
+			continue
+		}
+		now := c.runRound(ctx)
+		c.account.SetInsolvent(now.failed)
+		if now.futile && c.last.futile {
+			c.account.GiveUp(c.last.began)
+		}
+		c.last = now
 	}
-	if !written {
-		// Raft takes a snapshot only if the log has a new entry. Checksum is called just to append an entry.
-		_, _ = c.Checksum(ctx)
+}
+
+// due reports whether to begin another round.
+func (c *cleaner) due() bool {
+	last := &c.last
+	changed := c.applied() != last.index || !last.futile || last.failed || c.Disk.Owed() > cleanupBytes
+	return last.unfinished || c.account.Awaited() || c.Disk.Available() < last.available-cleanupBytes ||
+		changed && time.Now().After(last.next)
+}
+
+// applied returns the last entry that the store has applied since the node started, or 0.
+func (c *Config) applied() (index uint64) {
+	c.Store.View(func(v *fsm.View) { index = v.Index })
+	return index
+}
+
+func (c *cleaner) runRound(ctx context.Context) round {
+	c.awaitSmallWAL(ctx)
+	r := round{began: time.Now(), index: c.applied()}
+	busy := c.Disk.Busy()
+	err := errors.Join(c.replaceSnapshots(ctx), c.Replica.Snapshots.MakeRoom(ctx))
+	if r.failed = err != nil; r.failed && !c.last.failed && ctx.Err() == nil {
+		c.Logger.Warn("low disk: cannot free space yet", "error", err)
 	}
-	err := c.Replica.Snapshots.Trim(ctx)
-	c.heldBySnapshot = c.heldBySnapshot && err != nil
-	c.nextSnapshot = time.Now().Add(cleanupPause + cleanupShare*time.Since(start))
-	return err
+	c.Disk.Measure()
+	r.available, r.waste = c.Disk.Available(), c.Store.Waste()
+	r.unfinished = !r.failed && r.waste > 0 && (c.last.waste == 0 || r.waste < c.last.waste)
+	if !r.unfinished || c.account.Awaited() {
+		r.unfinished = c.shrinkHistory() || r.unfinished
+	}
+	r.futile = !r.unfinished && !busy && !c.Disk.Busy()
+	r.next = time.Now().Add(min(cleanupPause+cleanupShare*time.Since(r.began), longestCleanupPause))
+	return r
+}
+
+// awaitSmallWAL gives reclaimSQL time to truncate SQLite's WAL, which is impossible while a snapshot reads it.
+func (c *cleaner) awaitSmallWAL(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, walPatience)
+	defer cancel()
+	for c.Store.SQL().WALBytes() > smallWAL {
+		if !task.Sleep(ctx, space.Poll) {
+			return
+		}
+	}
+}
+
+// shrinkHistory removes the oldest events if space is still needed, and reports whether it did. Their files are freed
+// by the next snapshot.
+func (c *cleaner) shrinkHistory() bool {
+	events, shortfall := c.Store.Events(), c.Disk.Shortfall()
+	if shortfall <= 0 || events.Shrink(shortfall+space.Warning-space.Cleanup) == 0 {
+		return false
+	}
+	c.Logger.Warn("low disk: removed the oldest events early", "oldest", events.Oldest())
+	return true
+}
+
+// replaceSnapshots takes a snapshot and removes the older snapshots. After a start, Raft takes no snapshot until an
+// entry has been applied, so replaceSnapshots then proposes a record.Noop if all members understand it.
+func (c *Config) replaceSnapshots(ctx context.Context) error {
+	var needsEntry bool
+	c.Store.View(func(v *fsm.View) { needsEntry = v.Index == 0 && v.Format >= record.FormatStamps })
+	if needsEntry {
+		proposing, cancel := context.WithTimeout(ctx, 2*slowPause)
+		defer cancel()
+		// The error is ignored, because the snapshot can still be taken if another write has added a log entry.
+		_, _ = c.Replica.Propose(proposing, record.Noop{}.Append(nil))
+	}
+	return c.Replica.Snapshots.Trim(ctx)
 }

@@ -10,7 +10,9 @@
 //	stored.go        the memory that counts as data
 //	pace.go          slowing writes down while memory is short
 //	caches.go        the limits of the caches
+//	disk.go          reporting on the disk, and making writes wait while space is freed
 //	cleanup.go       freeing disk space
+//	catchup.go       finding room on a follower that is behind
 //	reclaim.go       returning the space of deleted SQL rows
 package reserve
 
@@ -25,6 +27,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/node/host"
@@ -34,12 +37,9 @@ import (
 )
 
 // Interval is how often disk and memory are measured. It is short enough that a node cannot use up
-// host.DiskReserve (256 MiB) by writing to its log before the next measurement, even if handing over to a new
+// space.Reserve (256 MiB) by writing to its log before the next measurement, even if handing over to a new
 // leader then takes a moment.
 const Interval = time.Second
-
-// reactionPause is the minimum time between two decisions of Reserves.React about which writes to refuse.
-const reactionPause = 25 * time.Millisecond
 
 // UrgencyOf classifies rec for Reserves.Admit: it either ends running SQL, frees space, or may make the
 // store larger.
@@ -81,7 +81,7 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 		voters++
 		if i.DiskLow && (diskShort == "" || m.ID == self) {
 			diskShort = fmt.Sprintf("%s has %d MiB free on its disk and keeps %d MiB in reserve",
-				m.ID, i.DiskFree>>20, host.DiskReserve>>20)
+				m.ID, i.DiskFree>>20, max(i.DiskReserve, space.Reserve)>>20)
 			diskUse = ": delete data"
 			if i.DiskUse != "" {
 				diskUse = "; " + i.DiskUse
@@ -97,7 +97,7 @@ func (r *refusals) update(members []replication.MemberStatus, self string) {
 		if !i.DiskFull {
 			writable++
 		}
-		if i.DiskFree >= host.HardReserve || !i.DiskFull {
+		if i.DiskFree >= space.ForEntries || !i.DiskFull {
 			appending++
 		}
 	}
@@ -132,9 +132,8 @@ type Config struct {
 	// InMemory is true if the node has no data directory.
 	InMemory bool
 
-	// Checksum is called only for its side effect of appending a log entry, because Raft takes a snapshot only
-	// if the log has a new entry.
-	Checksum func(context.Context) (fsm.Checksum, error)
+	// StartOver makes the node give up its vote and its data, and copy the data of the other members.
+	StartOver func(context.Context) error
 	// WaitingBytes returns the memory of the requests that wait for their admission.
 	WaitingBytes func() uint64
 	// OnMeasured is called after each measurement. Its argument is nil unless this node has polled the
@@ -151,9 +150,11 @@ type Reserves struct {
 	sources  memorySources
 	scanned  atomic.Pointer[host.Stored] // the result of memorySources.scan; nil before the first measurement
 	parts    atomic.Pointer[MemoryParts] // nil before the first measurement
-	diskUse  atomic.Value                // holds the string that DiskUse returns
 
-	overdrawn task.Signal // wakes React when a write is admitted despite a low disk
+	disk      diskReport
+	voters    voterDisks
+	nearLimit task.Signal  // wakes react when a write arrives while a disk may be about to run short
+	refusedAt atomic.Int64 // when a snapshot was last refused for lack of space, in Unix nanoseconds, or 0
 }
 
 // New returns Reserves that refuse nothing until Run is called.
@@ -163,20 +164,17 @@ func New(cfg Config) *Reserves {
 		caches:  caches{memory: cfg.Memory, store: cfg.Store, log: cfg.Logger, waiting: cfg.WaitingBytes},
 		sources: memorySources{store: cfg.Store, replica: cfg.Replica},
 
-		overdrawn: task.NewSignal(),
+		nearLimit: task.NewSignal(),
 	}
 }
 
 // Admit is called on the leader before each entry. If it returns an error, nothing is written.
-func (r *Reserves) Admit(urgency write.Urgency) error {
-	err := r.refusals.admit(urgency)
-	if err == nil && urgency == write.Growing {
-		r.cfg.Disk.Refresh()
-		if r.cfg.Disk.Low() {
-			r.overdrawn.Notify()
-		}
-	}
-	return err
+func (r *Reserves) Admit(urgency write.Urgency) error { return r.refusals.admit(urgency) }
+
+// decide derives from the members' reports which writes wait and which are refused.
+func (r *Reserves) decide(members []replication.MemberStatus) {
+	r.refusals.update(members, r.cfg.Members.Self())
+	r.voters.update(members)
 }
 
 // Pace is called on the leader with the size of each entry, by one goroutine. It delays the entry if writes would
@@ -187,18 +185,12 @@ func (r *Reserves) Pace(ctx context.Context, bytes int) {
 	r.pacer.wait(ctx, bytes, written)
 }
 
-// React immediately reevaluates which writes to refuse whenever this node admits a write although its disk is
-// low. The periodic check once per Interval could come too late, because even a short SQL statement can write a
-// lot of data and use up the space reserved for deletes. React runs until ctx ends.
-func (r *Reserves) React(ctx context.Context) {
-	r.overdrawn.Serve(ctx, reactionPause, func(ctx context.Context) {
-		r.measureDiskUse()
-		r.refusals.update(r.cfg.Members.Poll(ctx), r.cfg.Members.Self())
-	})
+// DiskLoops returns the background loops that a node with a data directory needs beside Run. The caller runs each in
+// its own goroutine.
+func (r *Reserves) DiskLoops() []func(context.Context) {
+	c := &cleaner{Config: &r.cfg, account: r.cfg.Disk.Cleaner()}
+	return []func(context.Context){c.discard, c.compact, r.react, r.reclaimSQL, r.watchProgress}
 }
-
-// Clean frees disk space whenever it runs short, until ctx ends.
-func (r *Reserves) Clean(ctx context.Context) { (&cleaner{Config: &r.cfg}).run(ctx) }
 
 // Run periodically measures disk and memory, and decides which writes to refuse. If this node is the leader
 // and its disk is low, it hands over to a member with more space.
@@ -208,12 +200,12 @@ func (r *Reserves) Run(ctx context.Context) {
 		if err := r.cfg.Disk.CreateSpare(); err != nil {
 			r.cfg.Logger.Warn("cannot create the spare file", "error", err)
 		}
-		r.measureDiskUse()
+		r.measureDisk()
 		r.countData()
 		r.caches.balance()
 		parts := r.sources.measure(r.cfg.Memory.Total())
 		r.parts.Store(&parts)
-		low, leads := r.cfg.Disk.Low(), r.cfg.Members.Leads()
+		low, leads := r.cfg.Disk.State() == space.Low, r.cfg.Members.Leads()
 		if low && leads {
 			r.cfg.Members.HandOver(ctx, "low disk")
 		}
@@ -223,25 +215,10 @@ func (r *Reserves) Run(ctx context.Context) {
 		if low || leads {
 			members = r.cfg.Members.Poll(ctx)
 		}
-		r.refusals.update(members, r.cfg.Members.Self())
+		r.decide(members)
 		r.pacer.update(members)
 		r.cfg.OnMeasured(members)
 	}
-}
-
-func (r *Reserves) measureDiskUse() {
-	var use string
-	if r.cfg.Disk.Below(host.DiskWarning) {
-		use = r.cfg.Disk.Explain(r.cfg.Store.SQL().Path())
-	}
-	r.diskUse.Store(use)
-}
-
-// DiskUse describes what takes up the disk space as of the last measurement; see host.Disk.Explain. It returns
-// "" if at least host.DiskWarning bytes were free.
-func (r *Reserves) DiskUse() string {
-	use, _ := r.diskUse.Load().(string)
-	return use
 }
 
 // Resources holds the disk space and memory of a node in bytes. Zero means unknown.
@@ -255,10 +232,8 @@ func (r *Reserves) Resources() Resources {
 	live, limit := r.cfg.Memory.Usage()
 	// The sum of the parts can be more recent than live, which dates from the last garbage collection.
 	live = max(live, r.MemoryParts().InUse())
-	return Resources{
-		DiskFree: r.cfg.Disk.Free(), DiskTotal: r.cfg.Disk.Total(), DiskReserve: r.cfg.Disk.Reserve(),
-		MemoryLive: live, MemoryLimit: limit,
-	}
+	free, total, reserve := r.cfg.Disk.Usage()
+	return Resources{DiskFree: free, DiskTotal: total, DiskReserve: reserve, MemoryLive: live, MemoryLimit: limit}
 }
 
 // MemoryParts returns the memory use of each component at the last measurement. The caller must not modify the

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/machine"
 )
 
@@ -32,15 +33,21 @@ type applyQueue struct {
 	// so the queue is then allowed to fill up and to stop the log's growth.
 	logFull func() bool
 
+	space         *space.Account
+	appliedBefore uint64 // the last entry that is known to have been applied before this node started
+
 	announced atomic.Uint64 // the highest commit index that a leader has sent
 }
 
-// limitCommit lowers the commit index in args to what fits into the queue.
+// limitCommit lowers the commit index in args to what fits into the queue and onto the disk.
 func (q *applyQueue) limitCommit(args *raft.AppendEntriesRequest) {
 	for old := q.announced.Load(); old < args.LeaderCommitIndex; old = q.announced.Load() {
 		q.announced.CompareAndSwap(old, args.LeaderCommitIndex)
 	}
 	applied := q.machine.Applied.Index()
+	if args.LeaderCommitIndex > applied+tailEntries {
+		args.LeaderCommitIndex = min(args.LeaderCommitIndex, q.affordable(applied))
+	}
 	if args.LeaderCommitIndex <= applied+shortQueue {
 		return
 	}
@@ -54,6 +61,25 @@ func (q *applyQueue) limitCommit(args *raft.AppendEntriesRequest) {
 	if limit < args.LeaderCommitIndex && !q.logFull() {
 		args.LeaderCommitIndex = limit
 	}
+}
+
+// A small entry can write megabytes, so a follower with a backlog could fill its disk with entries that it has already
+// stored. It would then stop, and stop again after each restart.
+const (
+	// entrySpace is the disk space that is assumed for each entry in raft's queue.
+	entrySpace = 8 << 20
+	// tailEntries is the backlog that a follower applies even on a full disk, so that it can serve reads after a start.
+	tailEntries = 8
+)
+
+// affordable returns the last entry that the disk certainly has room to apply.
+func (q *applyQueue) affordable(applied uint64) uint64 {
+	if _, busy := q.machine.Busy(); !busy {
+		applied = max(applied, q.committed()) // The difference consists of raft's no-op entries.
+	}
+	q.space.Refresh()
+	entries := max(q.space.Headroom()+entrySpace, 0) / entrySpace
+	return max(applied+uint64(entries), q.appliedBefore)
 }
 
 // KnownCommit returns the highest index that this node knows to be committed. On a follower, CommitIndex may be

@@ -10,7 +10,7 @@
 //	applyqueue.go  keeping a follower responsive while it is slow to apply entries
 //	transport.go   filtering and adjusting raft's messages
 //	install.go     receiving snapshots
-//	newcomer.go    sending a current snapshot to a member without data
+//	newcomer.go    sending a snapshot instead of the log to a member that is empty or far behind
 //	sendahead.go   sending an entry while the leader is still writing it
 //	followers.go   the replication progress of each follower
 //	catchup.go     the size of the messages to a member that is behind
@@ -52,14 +52,14 @@
 //  10. No-op entries do not reach the state machine, but configuration entries do (Leadership.openTerm).
 //  11. Only the errors in Definite mean that nothing was written (TestDefiniteErrors). A future may
 //     never complete after a shutdown (core.await).
-//  12. The term is stored under the key "CurrentTerm" (replay.Found). Log lines (logger.go) and one
-//     error (snapshotDeferred; TestSnapshotDuringChangeOfMembers) are recognized by their texts.
+//  12. The term is stored under the key "CurrentTerm" (replay.Found). Log lines (logger.go) and the errors
+//     of snapshots (snapshotDeferred, explainNoRoom; TestSnapshotDuringChangeOfMembers) are recognized by their texts.
 //  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and keeps running if that write
 //     fails (voteGate; TestUnconfirmedSoleVoterIsNotElected).
 //  14. The network transport calls SetDeadline once before each request, and reads the reply on the same
 //     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
-//  15. A leader that has a snapshot reads the first entry only in order to send it, and sends the snapshot if the
-//     entry is missing (newcomer.go; TestNewcomerSkipsTheLog in package e2e).
+//  15. A leader that has a snapshot reads the entries before it only in order to send them, and sends the snapshot if
+//     an entry is missing (newcomer.go; TestNewcomerSkipsTheLog in package e2e).
 //  16. The main loop blocks once 128 batches of at most MaxAppendEntries committed entries wait for the state machine
 //     (applyqueue.go; TestReplayingFollowerDoesNotLead).
 //  17. Raft deletes entries to compact the log, to resolve a conflict, or to empty the log. Only a compaction spares

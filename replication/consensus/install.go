@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
 // Raft 1.7.3 installs every snapshot that a leader sends, which is correct only if the local log lacks the
@@ -30,8 +31,8 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 		present = t.hasEntry(req)
 	}
 	content := newTransfer(rpc.Reader, req.Size)
-	stop := t.abortIfStalled(content, string(req.ID))
 	if present {
+		stop := t.abortIfStalled(content, string(req.ID))
 		t.wg.Go(func() {
 			defer stop()
 			// Drain the snapshot, so that the connection is positioned at the next message.
@@ -40,12 +41,20 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 		})
 		return
 	}
-	defer stop()
-	t.incoming.Store(content)
-	defer t.incoming.Store(nil)
 	installing, installed := context.WithCancel(t.ctx)
 	defer installed()
 	t.wg.Go(func() { t.refuseWaiting(installing) })
+	if req.Term >= t.term() { // Raft ignores the snapshot of a former leader.
+		if err := t.prepareInstall(storage.DiskSize(req)); err != nil {
+			// The leader reads no response until it has sent all bytes, so only ending the connection stops it.
+			t.port.Disconnect(string(req.ID))
+			t.wg.Go(func() { refuse(rpc) })
+			return
+		}
+	}
+	defer t.abortIfStalled(content, string(req.ID))()
+	t.incoming.Store(content)
+	defer t.incoming.Store(nil)
 	t.expect(req)
 	resp := t.call(t.ctx, req, content)
 	rpc.Respond(resp.Response, resp.Error)
@@ -129,3 +138,6 @@ func (t *transport) abortIfStalled(r *transfer, from string) (stop func()) {
 	})
 	return func() { close(stopped) }
 }
+
+// Installing reports whether a snapshot from the leader is being received or restored.
+func (r *Raft) Installing() bool { return r.transport.incoming.Load() != nil }

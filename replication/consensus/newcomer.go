@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"errors"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -9,6 +10,33 @@ import (
 // A member without data starts from a current snapshot, even if the leader still has the whole log. Replaying the
 // log would repeat every write of the cluster's history. If one of those writes cannot be reproduced, the member
 // would halt, and would halt again after each rebuild.
+//
+// A member that has data gets a snapshot as well if that is much cheaper than the entries that it lacks, as after a few
+// SQL statements that ran for minutes.
+
+// A snapshot is sent instead of entries whose replay takes longer than installTime, plus the time to copy the snapshot
+// at installRate. Both are generous, because a member serves no reads during an install, and its link may be slow.
+const (
+	installTime = 10 * time.Second
+	installRate = 20 << 20 // bytes per second
+)
+
+// skipCostlyEntries is called after each snapshot. It decides which entries are not worth sending any more.
+func (r *Raft) skipCostlyEntries() {
+	snapshots, err := r.cfg.Storage.Snapshots.List()
+	if err != nil || len(snapshots) == 0 {
+		return
+	}
+	limit := installTime + time.Duration(snapshots[0].Size/installRate)*time.Second
+	r.firstSent.Store(r.cfg.Machine.Costs.Exceeding(limit, snapshots[0].Index))
+}
+
+// hides reports whether a member that needs the entry at index gets a snapshot instead. Raft also needs the entry
+// before the first entry that it sends.
+func (r *Raft) hides(index uint64) bool {
+	costly := index < r.firstSent.Load() && index < r.FirstNeeded()
+	return (index == 1 || costly) && r.canSendSnapshot()
+}
 
 // errSuperseded makes raft send the newest snapshot instead of the snapshot that it has chosen.
 var errSuperseded = errors.New("replication: a member without data gets a current snapshot instead")
@@ -62,9 +90,9 @@ func (r *Raft) canSendSnapshot() bool {
 }
 
 // GetLog implements raft.LogStore. Raft sends a snapshot only to a member whose next entry is missing from the log,
-// so GetLog hides the first entry while there is a snapshot to send.
+// so GetLog pretends that the entries which Raft.hides are missing.
 func (l raftLog) GetLog(index uint64, entry *raft.Log) error {
-	if index == 1 && l.canSendSnapshot() {
+	if l.hides(index) {
 		return raft.ErrLogNotFound
 	}
 	return l.Log.GetLog(index, entry)

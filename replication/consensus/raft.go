@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/machine"
@@ -52,6 +53,12 @@ type Config struct {
 	DiskFull       func() bool           // reports whether this node must refuse entries for lack of space
 	OnLeaderChange func()                // called when the leader changes; must not block
 
+	Space *space.Account // the account of the disk; may be nil
+	// Waste returns how much disk space further whole snapshots would free.
+	Waste func() int64
+	// PrepareInstall makes room for a snapshot of the given size from the leader. After an error, it is refused.
+	PrepareInstall func(bytes int64) error
+
 	Tasks     *task.Group
 	Logger    *slog.Logger
 	Failpoint failpoint.Hook
@@ -77,6 +84,7 @@ type Raft struct {
 	commits   *commits
 	queue     *applyQueue
 	started   atomic.Bool
+	firstSent atomic.Uint64 // see skipCostlyEntries
 }
 
 // state is the part of raft that other packages read directly.
@@ -96,8 +104,9 @@ func New(cfg Config) *Raft {
 		core: c, ctx: cfg.Tasks, log: cfg.Logger, clusterID: cfg.ClusterID, onChange: cfg.OnLeaderChange,
 		changed: make(chan struct{}), gained: make(chan bool, 1),
 	}
+	appliedBefore, _ := cfg.Storage.Applied.Position()
 	r.queue = &applyQueue{
-		machine: cfg.Machine, committed: r.CommitIndex,
+		machine: cfg.Machine, committed: r.CommitIndex, space: cfg.Space, appliedBefore: appliedBefore,
 		logFull: func() bool { return cfg.Storage.LogBytes() > cfg.LogBytes },
 	}
 	r.transport = &transport{
@@ -116,7 +125,7 @@ func New(cfg Config) *Raft {
 		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
 		endCandidacy: r.endCandidacy, read: r.readEntry, prepareSnapshot: r.prepareSnapshot,
-		limitCommit: r.queue.limitCommit,
+		limitCommit: r.queue.limitCommit, prepareInstall: cfg.PrepareInstall,
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
@@ -143,7 +152,7 @@ func (r *Raft) Start() (err error) {
 	c.TrailingLogs = r.cfg.TrailingLogs
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	log := raftLog{store.Log, r.sendAhead, r.canSendSnapshot, r.FirstNeeded}
+	log := raftLog{store.Log, r.sendAhead, r.hides, r.FirstNeeded}
 	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {

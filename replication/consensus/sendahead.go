@@ -19,9 +19,9 @@ import (
 // raftLog wraps the log store for raft, and calls beforeStore before entries are written.
 type raftLog struct {
 	*storage.Log
-	beforeStore     func([]*raft.Log)
-	canSendSnapshot func() bool   // see newcomer.go
-	firstNeeded     func() uint64 // see Raft.FirstNeeded
+	beforeStore func([]*raft.Log)
+	hides       func(index uint64) bool // see newcomer.go
+	firstNeeded func() uint64           // see Raft.FirstNeeded
 }
 
 // StoreLogs implements raft.LogStore.

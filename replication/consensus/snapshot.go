@@ -3,11 +3,14 @@ package consensus
 import (
 	"context"
 	"errors"
+	"math"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -26,15 +29,29 @@ func (r *Raft) Snapshot(ctx context.Context) error {
 	for {
 		err := r.core.await(ctx, take)
 		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			r.skipCostlyEntries()
 			return nil
 		}
 		if !snapshotDeferred(err) || time.Now().After(deadline) {
-			return err
+			return explainNoRoom(err)
 		}
 		if !task.Sleep(ctx, snapshotBackoff) {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// explainNoRoom turns the error of a snapshot into a *fault.Error if the cause is a lack of disk space. Raft passes on
+// only the text of that cause.
+func explainNoRoom(err error) error {
+	text := err.Error()
+	if _, cause, found := strings.Cut(text, fault.InsufficientStorage.String()+": "); found {
+		return fault.New(fault.InsufficientStorage, "cannot take a snapshot: %s", cause)
+	}
+	if strings.Contains(text, syscall.ENOSPC.Error()) || strings.Contains(text, syscall.EDQUOT.Error()) {
+		return fault.New(fault.InsufficientStorage, "cannot take a snapshot: the disk is full: delete data or use a larger disk")
+	}
+	return err
 }
 
 // snapshotDeferred reports whether raft has refused a snapshot for the moment: during a leadership
@@ -51,19 +68,39 @@ func (r *Raft) WholeSnapshot(ctx context.Context) error {
 	return r.Snapshot(ctx)
 }
 
-// ensureWhole takes a snapshot that other nodes can restore if the newest snapshot is private, which means that it
-// must not be sent to them. It does nothing while raft is starting, because raft then lists snapshots only to
-// restore its own state.
+// CompactSnapshot is like WholeSnapshot, but continues if the disk had no room to rewrite all files at once. It then
+// removes the older snapshot and takes another, for as long as that reduces the waste.
+func (r *Raft) CompactSnapshot(ctx context.Context) error {
+	for previous := int64(math.MaxInt64); ; {
+		if err := r.WholeSnapshot(ctx); err != nil {
+			return err
+		}
+		waste := r.cfg.Waste()
+		if waste == 0 || waste >= previous {
+			return nil
+		}
+		previous = waste
+		if err := r.cfg.Storage.Trim(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// ensureWhole takes a snapshot for other nodes if the newest snapshot is private, which means that it must not be
+// sent to them, or is larger than it has to be. It does nothing while raft is starting, because raft then lists
+// snapshots only to restore its own state.
 func (r *Raft) ensureWhole() error {
-	if r.Started() && r.cfg.Storage.NewestIsPrivate() {
-		return r.WholeSnapshot(r.cfg.Tasks)
+	if !r.Started() || !r.cfg.Storage.NewestIsPrivate() && r.cfg.Waste() == 0 {
+		return nil
+	}
+	if err := r.CompactSnapshot(r.cfg.Tasks); err != nil && r.cfg.Storage.NewestIsPrivate() {
+		return err
 	}
 	return nil
 }
 
 // wholeSnapshots wraps the snapshot store for raft. Raft lists snapshots in order to send the newest to
-// another member, which may run an older version. List therefore first ensures that the newest snapshot is
-// whole, which means that every version can restore it.
+// another member, so List first ensures that the newest snapshot is whole.
 type wholeSnapshots struct {
 	raft.SnapshotStore
 	ctx         context.Context // interrupts the backoff in List

@@ -60,6 +60,7 @@ type transport struct {
 	// raft, because a candidate would ignore that message.
 	endCandidacy    func()
 	prepareSnapshot func(raft.ServerID)              // see Raft.prepareSnapshot
+	prepareInstall  func(bytes int64) error          // see Config.PrepareInstall
 	limitCommit     func(*raft.AppendEntriesRequest) // see applyQueue.limitCommit
 }
 

@@ -40,15 +40,16 @@ func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 		tr := &transport{
 			NetworkTransport: inner, ctx: ctx, port: p, addresses: &addresses{}, consumer: make(chan raft.RPC),
 			stall: installStall, followers: newFollowers(slog.New(slog.DiscardHandler)),
-			confirmed:    func() bool { return confirmed },
-			full:         func() bool { return false },
-			term:         func() uint64 { return 1 },
-			applied:      func() uint64 { return 0 },
-			last:         func() uint64 { return 0 },
-			compacted:    func(uint64) bool { return false },
-			expect:       func(*raft.InstallSnapshotRequest) {},
-			endCandidacy: func() {},
-			limitCommit:  func(*raft.AppendEntriesRequest) {},
+			confirmed:      func() bool { return confirmed },
+			prepareInstall: func(int64) error { return nil },
+			full:           func() bool { return false },
+			term:           func() uint64 { return 1 },
+			applied:        func() uint64 { return 0 },
+			last:           func() uint64 { return 0 },
+			compacted:      func(uint64) bool { return false },
+			expect:         func(*raft.InstallSnapshotRequest) {},
+			endCandidacy:   func() {},
+			limitCommit:    func(*raft.AppendEntriesRequest) {},
 		}
 		go tr.filterIncoming()
 		t.Cleanup(func() { _, _ = inner.Close(), p.Close() })

@@ -38,8 +38,8 @@ type StateMachine interface {
 	// persist may call attach to append the first size bytes of f to what it has written to w. Those bytes
 	// must never change, but f may grow. f must be open for reading, and attach does not close it.
 	//
-	// If whole is true, every version of the state machine must be able to restore the snapshot. Otherwise
-	// the snapshot is private: it is not sent to other nodes.
+	// If whole is true, the snapshot is meant for other nodes and should have no replaced or deleted data.
+	// Otherwise the snapshot is private: it is not sent to other nodes.
 	Snapshot(whole bool) (
 		persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
 	)
@@ -62,6 +62,11 @@ type Config struct {
 	OnCluster func(peer.ClusterID) error
 	// OnConfiguration is called for each committed cluster configuration.
 	OnConfiguration func(index uint64, servers []raft.Server) error
+	// BeforeRestore is called when a snapshot has been accepted, before it is restored.
+	BeforeRestore func()
+	// BackgroundTime returns the total time that the state machine has worked on entries outside of Apply, and that
+	// a replay would have to wait for.
+	BackgroundTime func() time.Duration
 	// OnRestore is called after a snapshot is restored, and before Machine.Applied advances.
 	OnRestore func(index uint64) error
 	// OnApplied is called with the applied position after each batch of entries.
@@ -80,14 +85,16 @@ type Machine struct {
 	Applied  Watermark
 	Sessions session.Table
 	Backlog  Backlog
+	Costs    ReplayCosts
 
 	sm         StateMachine
 	cfg        Config
 	cluster    peer.ClusterID
-	last       uint64       // index of the last entry that ApplyBatch was given
-	failed     bool         // set after a fatal error, so that nothing more is applied
-	restoreErr error        // the result of the last Restore
-	whole      atomic.Int32 // the number of RequireWhole calls that have not been released
+	last       uint64        // index of the last entry that ApplyBatch was given
+	failed     bool          // set after a fatal error, so that nothing more is applied
+	background time.Duration // the last result of Config.BackgroundTime
+	restoreErr error         // the result of the last Restore
+	whole      atomic.Int32  // the number of RequireWhole calls that have not been released
 	started    atomic.Pointer[applyStart]
 	busySince  atomic.Pointer[time.Time] // when the running ApplyBatch or Restore began, or nil
 }
@@ -152,7 +159,9 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 		case l.Type == raft.LogCommand:
 			began := time.Now()
 			response, err := m.apply(l)
-			m.Backlog.add(len(l.Data), len(response.Results), time.Since(began))
+			took := max(time.Since(began), m.backgroundTime())
+			m.Backlog.add(len(l.Data), len(response.Results), took)
+			m.Costs.add(l.Index, took)
 			if err != nil {
 				m.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
 			}
@@ -172,6 +181,16 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 		m.cfg.OnApplied(at.Index, at.Term)
 	}
 	return responses
+}
+
+// backgroundTime returns by how much Config.BackgroundTime has grown since the previous call.
+func (m *Machine) backgroundTime() time.Duration {
+	if m.cfg.BackgroundTime == nil {
+		return 0
+	}
+	previous := m.background
+	m.background = m.cfg.BackgroundTime()
+	return m.background - previous
 }
 
 // Finish applies the entries of log up to index last, after raft has been shut down. It does so even if an earlier

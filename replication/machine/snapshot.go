@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// RequireWhole forces all snapshots to be whole until release is called. A whole snapshot is one that other nodes
-// can restore, whatever their version. RequireWhole may be called from any goroutine.
+// RequireWhole forces all snapshots to be whole until release is called. A whole snapshot is meant for other
+// nodes; see StateMachine.Snapshot. RequireWhole may be called from any goroutine.
 func (m *Machine) RequireWhole() (release func()) {
 	m.whole.Add(1)
 	return func() { m.whole.Add(-1) }
@@ -84,6 +84,9 @@ func (m *Machine) restore(rc io.ReadCloser) error {
 	}
 	if m.cluster.Known() && m.cluster != h.cluster {
 		return fmt.Errorf("the snapshot belongs to cluster %s, but this node to cluster %s", h.cluster, m.cluster)
+	}
+	if m.cfg.BeforeRestore != nil {
+		m.cfg.BeforeRestore()
 	}
 	if err := m.sm.Restore(storage.Unwrap(rc)); err != nil {
 		return err

@@ -49,13 +49,13 @@ func (s *Survivor) Run(ctx context.Context) {
 		if _, led := s.Raft.Leadership.Leader(); led {
 			ticks = 0
 		}
-		s.leaderless.Store(ticks >= leaderlessTicks && s.Complete() && s.reapplied())
+		s.leaderless.Store(ticks >= leaderlessTicks && s.Complete() && s.Reapply())
 	}
 }
 
-// reapplied reports whether this node has applied all entries that it can prove to be committed. If it has not,
-// reapplied tells raft to apply the missing entries.
-func (s *Survivor) reapplied() bool {
+// Reapply reports whether this node has applied all entries that it can prove to be committed. If it has not,
+// Reapply tells raft to apply the missing entries.
+func (s *Survivor) Reapply() bool {
 	known := s.knownCommitted()
 	if known.Index <= s.Applied.Index() {
 		return true

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/machine"
@@ -45,8 +46,8 @@ type Config struct {
 	Machine *machine.Machine
 
 	Cost func() (bytes int64, whole bool) // see machine.StateMachine.SnapshotCost
-	// DiskNearlyFull reports whether disk space is low, in which case one snapshot is kept instead of two.
-	DiskNearlyFull func() bool
+	// Space is the account of the disk. While it needs a cleanup, one snapshot is kept instead of two.
+	Space *space.Account
 	// Members asks all members for their status.
 	Members func(context.Context) []membership.Status
 
@@ -103,8 +104,8 @@ func (m *Manager) Take(ctx context.Context) error { return m.cfg.Raft.Snapshot(c
 // sent to a follower is removed when the transfer ends.
 func (m *Manager) Trim(ctx context.Context) error {
 	take := m.Take
-	if m.cfg.DiskNearlyFull() {
-		take = m.cfg.Raft.WholeSnapshot // Unlike an ordinary snapshot, this kind never holds deleted data.
+	if m.cfg.Space.NeedsCleanup() {
+		take = m.cfg.Raft.WholeSnapshot // Unlike an ordinary snapshot, this kind gets rid of deleted data.
 	}
 	if err := take(ctx); err != nil {
 		return err
@@ -169,23 +170,13 @@ func (m *Manager) Replay() (took time.Duration, failures uint64) {
 	return m.cfg.Machine.Backlog.ReplayTime(), m.failures.Load()
 }
 
-// throttlePause is how long Throttle delays an entry. If the disk is nearly full, the pause is repeated for
-// up to longestThrottle.
-const (
-	throttlePause   = 50 * time.Millisecond
-	longestThrottle = time.Second
-)
+// throttlePause is how long Throttle delays an entry.
+const throttlePause = 50 * time.Millisecond
 
-// Throttle delays the next entry if the log grows so fast that it could exceed its limit, or fill the disk,
-// before the snapshot in progress is finished and allows a compaction.
+// Throttle delays the next entry if the log grows so fast that it could exceed its limit before the snapshot in
+// progress is finished and allows a compaction.
 func (m *Manager) Throttle() {
-	bytes, longest := m.cfg.LogBytes/2, throttlePause
-	if m.cfg.DiskNearlyFull() {
-		bytes, longest = storage.SmallLog(m.cfg.LogBytes)/8, longestThrottle
-	}
-	for began := time.Now(); m.cfg.Machine.Backlog.Outruns(bytes) && time.Since(began) < longest; {
-		if !task.Sleep(m.cfg.Tasks, throttlePause) {
-			return
-		}
+	if m.cfg.Machine.Backlog.Outruns(m.cfg.LogBytes / 2) {
+		task.Sleep(m.cfg.Tasks, throttlePause)
 	}
 }

@@ -97,7 +97,7 @@ func (m *Manager) schedule() {
 // nearly full.
 func (m *Manager) takeInTurn(urgent machine.Growth) {
 	take := m.Take
-	if m.cfg.DiskNearlyFull() {
+	if m.cfg.Space.NeedsCleanup() {
 		take = m.Trim
 	} else {
 		m.awaitTurn(urgent)

@@ -27,7 +27,7 @@ func (s *Snapshots) check(pace func() error) error {
 		return err
 	}
 	id := names[0].String()
-	err = s.verify(id, func() error {
+	err = s.verify(id, nil, func() error {
 		if s.outdated(names[0]) {
 			return errOutdated
 		}

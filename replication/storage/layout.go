@@ -3,6 +3,8 @@ package storage
 import (
 	"encoding/json"
 	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
@@ -12,7 +14,8 @@ import (
 // A snapshot is sent as a single stream. The sender also transmits the snapshot's layout, a JSON array of
 // its file sizes, so that the receiver can split the stream into the same files and hard-link them as the
 // sender does. The layout travels in the Peers field, which raft uses only for snapshot version 0. Nodes
-// that ignore the layout store a single file.
+// that ignore the layout store a single file. A negative element, which older releases skip, is the number of bytes in
+// holes, and tells the receiver that the snapshot needs less disk space than its size.
 
 const (
 	// minPart is the minimum size of a file that the receiver stores separately. Adjacent smaller files are
@@ -22,25 +25,55 @@ const (
 	maxLayout = 1 << 20
 )
 
-// layout returns the sizes of the snapshot's files as a JSON array.
-func (m snapshotMeta) layout() []byte {
-	sizes := make([]int64, len(m.Files))
-	for i, f := range m.Files {
-		sizes[i] = f.Size
+// layout returns the sizes of the snapshot's files and of their holes as a JSON array.
+func (m snapshotMeta) layout(holes int64) []byte {
+	var sizes []int64
+	for _, f := range m.Files {
+		sizes = append(sizes, f.Size)
+	}
+	if holes > 0 {
+		sizes = append(sizes, -holes)
 	}
 	text, _ := json.Marshal(sizes) // Encoding integers cannot fail.
 	return text
 }
 
-// parts returns the sizes of the files into which a received snapshot with the given layout is split. Any
-// remaining bytes go into a final file, which is not listed.
-func parts(layout []byte) (cuts []int64) {
-	var sizes []int64
+// parseLayout returns the elements of a layout, or nil if it is invalid.
+func parseLayout(layout []byte) (sizes []int64) {
 	if len(layout) > maxLayout || json.Unmarshal(layout, &sizes) != nil {
 		return nil
 	}
+	return sizes
+}
+
+// holes returns how many bytes of the large files of m take no disk space.
+func (s *Snapshots) holes(m snapshotMeta) (bytes int64) {
+	for _, f := range m.Files {
+		if f.Size < minPart {
+			continue
+		}
+		if info, err := os.Stat(filepath.Join(s.dir, m.ID, f.Name)); err == nil {
+			allocated, _ := durable.Allocated(info)
+			bytes += max(f.Size-allocated, 0)
+		}
+	}
+	return bytes
+}
+
+// DiskSize returns the disk space that the snapshot in req takes on its sender.
+func DiskSize(req *raft.InstallSnapshotRequest) int64 {
+	sizes := parseLayout(req.Peers)
+	if len(sizes) == 0 {
+		return req.Size
+	}
+	return max(req.Size+min(sizes[len(sizes)-1], 0), 0)
+}
+
+// parts returns the sizes of the files into which a received snapshot with the given layout is split. Any
+// remaining bytes go into a final file, which is not listed.
+func parts(layout []byte) (cuts []int64) {
 	var small int64 // the total size of the small files since the last large file
-	for _, size := range sizes {
+	for _, size := range parseLayout(layout) {
 		if size < minPart {
 			small += max(size, 0)
 			continue

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -25,8 +26,9 @@ func TestLayout(t *testing.T) {
 		writeFile(t, dir, "c", "one"), writeFile(t, dir, "d", large("d")+"d"), writeFile(t, dir, "e", "end"))
 	content, err := readSnapshot(t, sender, id)
 	must(t, err)
-	list, err := sender.List()
+	sent, r, err := sender.Open(id)
 	must(t, err)
+	must(t, r.Close())
 
 	for _, c := range []struct {
 		name    string
@@ -34,8 +36,8 @@ func TestLayout(t *testing.T) {
 		entry   uint64
 		content string // the expected content of the second file, if there is one
 	}{
-		{"known", list[0].Peers, 7, large("a")},
-		{"of another entry", list[0].Peers, 6, ""},
+		{"known", sent.Peers, 7, large("a")},
+		{"of another entry", sent.Peers, 6, ""},
 		{"of a node that sends none", nil, 7, ""},
 		{"malformed", []byte("[1,"), 7, ""},
 		{"of negative sizes", []byte("[-5,-9000000]"), 7, ""},
@@ -58,8 +60,23 @@ func TestLayout(t *testing.T) {
 			}
 		})
 	}
-	if sizes := parts(list[0].Peers); len(sizes) != 4 {
-		t.Errorf("%v of %s", sizes, list[0].Peers)
+	if sizes := parts(sent.Peers); len(sizes) != 4 {
+		t.Errorf("%v of %s", sizes, sent.Peers)
+	}
+}
+
+// TestHolesNeedNoRoom checks that zeros in a received snapshot take no disk space, and that the next receiver learns
+// of that.
+func TestHolesNeedNoRoom(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("holes are measured only on Linux")
+	}
+	s := openTestSnapshots(t, t.TempDir())
+	sent, r, err := s.Open(takeSnapshot(t, s, 7, 1, "data"+string(make([]byte, 4*minPart))))
+	must(t, err)
+	must(t, r.Close())
+	if size := DiskSize(&raft.InstallSnapshotRequest{Size: sent.Size, Peers: sent.Peers}); size == 0 || size > minPart {
+		t.Errorf("a snapshot of zeros needs %d of its %d bytes", size, sent.Size)
 	}
 }
 

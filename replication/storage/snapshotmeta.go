@@ -49,6 +49,8 @@ type SnapshotFile struct {
 	// the same bytes. ID is empty if the file belongs to one snapshot only.
 	ID   string `json:"id,omitempty"`
 	From int64  `json:"-"` // the offset at which the reader of OpenSnapshot starts in this file
+
+	skippedSum *uint32 // the checksum of the first From bytes, if it is known
 }
 
 // sealedMeta is the metadata as it is stored, with a checksum.
@@ -66,7 +68,6 @@ func (m snapshotMeta) size() (n int64) {
 
 func (m snapshotMeta) raft() *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{
-		Peers:   m.layout(),
 		Version: m.Version, ID: m.ID, Index: m.Index, Term: m.Term,
 		Configuration: m.Configuration, ConfigurationIndex: m.ConfigurationIndex,
 		Size: m.size(),

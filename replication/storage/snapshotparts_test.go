@@ -11,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -197,12 +198,12 @@ func TestSnapshotOfManySteps(t *testing.T) {
 	}
 }
 
-// TestSnapshotCopyNeedsRoom checks that copying a file fails rather than use up snapshotReserve.
+// TestSnapshotCopyNeedsRoom checks that copying a file fails rather than use up space.Floor.
 func TestSnapshotCopyNeedsRoom(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	s.failpoint = failLinks(syscall.EXDEV)
 	sink := createSnapshot(t, s, 1, 1)
-	s.free = func(string) (uint64, error) { return snapshotReserve - 1, nil }
+	s.free = func(string) (uint64, error) { return space.Floor - 1, nil }
 	if err := attach(t, sink, writeFile(t, t.TempDir(), "segment", "sealed")); !fault.Is(err, fault.InsufficientStorage) {
 		t.Errorf("err = %v", err)
 	}

@@ -68,7 +68,7 @@ func (r *snapshotReader) read(p []byte) (int, error) {
 	if r.left > 0 {
 		return n, nil
 	}
-	if r.sum != r.files[0].Sum && r.files[0].From == 0 {
+	if r.sum != r.files[0].Sum && (r.files[0].From == 0 || r.files[0].skippedSum != nil) {
 		return 0, r.failed(errors.New("wrong checksum"))
 	}
 	err := r.file.Close()
@@ -98,6 +98,9 @@ func (r *snapshotReader) next() (err error) {
 	}
 	from := r.files[0].From
 	r.left, r.sum = r.files[0].Size-from, 0
+	if sum := r.files[0].skippedSum; sum != nil {
+		r.sum = *sum
+	}
 	if _, err := r.file.Seek(from, io.SeekStart); err != nil {
 		return r.failed(err)
 	}

@@ -39,14 +39,24 @@ func (s *Snapshots) trim(ctx context.Context) error {
 	if err != nil || len(metas) == 0 {
 		return err
 	}
-	if names, err := s.names(); err != nil || len(names) == 1 {
-		return err
+	if names, err := s.names(); err != nil || len(names) == 1 || s.trimmedTo(metas[0].ID) {
+		return errors.Join(err, s.reap())
 	}
-	if err := s.verify(metas[0].ID, func() error { return context.Cause(ctx) }); err != nil {
+	// The older snapshot cannot make up for damage in the bytes that both snapshots share, so those are not read.
+	shared := map[string]SnapshotFile{}
+	if len(metas) > 1 {
+		for _, f := range metas[1].Files {
+			shared[f.ID] = f
+		}
+		delete(shared, "")
+	}
+	if err := s.verify(metas[0].ID, shared, func() error { return context.Cause(ctx) }); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.oldestKept, _ = parseSnapshotName(metas[0].ID)
+	if verified, _ := parseSnapshotName(metas[0].ID); verified.compare(s.oldestKept) > 0 {
+		s.oldestKept = verified
+	}
 	s.mu.Unlock()
 	return s.reap()
 }
@@ -60,13 +70,18 @@ func (s *Snapshots) trimmedTo(id string) bool {
 }
 
 // verify checks the checksums of the snapshot with the given id. It calls pace before each chunk, and stops
-// if pace returns an error.
-func (s *Snapshots) verify(id string, pace func() error) error {
-	_, r, err := s.Open(id)
+// if pace returns an error. trusted holds, by their ID, the beginnings of files that need not be read.
+func (s *Snapshots) verify(id string, trusted map[string]SnapshotFile, pace func() error) error {
+	_, r, err := s.newReader(id, func(SnapshotFile) int64 { return 0 })
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+	for i, f := range r.files {
+		if prefix, ok := trusted[f.ID]; ok && prefix.Size <= f.Size {
+			r.files[i].From, r.files[i].skippedSum = prefix.Size, &prefix.Sum
+		}
+	}
 	for err == nil {
 		if err := pace(); err != nil {
 			return err

@@ -21,6 +21,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -45,10 +46,6 @@ const (
 	snapshotDataFile = "data"
 )
 
-// snapshotReserve is the number of bytes that must stay free on the disk while a snapshot is written. The reserve
-// is small, because a finished snapshot allows the log to be compacted, which frees space.
-const snapshotReserve = 32 << 20
-
 // Snapshots is a raft.SnapshotStore that keeps the newest snapshots as directories of files with
 // checksums. It does not remove a snapshot that is being read.
 type Snapshots struct {
@@ -56,6 +53,7 @@ type Snapshots struct {
 
 	dir    string
 	retain int
+	space  *space.Account
 	log    *slog.Logger
 	free   func(dir string) (uint64, error) // returns the free bytes on the disk
 	self   raft.Configuration               // the configuration to report for a snapshot that lists no members
@@ -256,16 +254,16 @@ func (s *Snapshots) newName(term, index uint64) (snapshotName, error) {
 	return name, err
 }
 
-// checkRoom returns an error if less than snapshotReserve is free.
+// checkRoom returns an error if less than space.Floor is free.
 func (s *Snapshots) checkRoom() error {
 	free, err := s.free(s.dir)
 	if err != nil {
 		return fmt.Errorf("free space of %s: %w", s.dir, err)
 	}
-	if free < snapshotReserve {
+	if free < space.Floor {
 		return fault.New(fault.InsufficientStorage,
-			"no room for a snapshot: %d MiB are free in %s, and %d MiB must stay free",
-			free>>20, s.dir, snapshotReserve>>20)
+			"no room for a snapshot: %d MiB are free in %s, and %d MiB must stay free: delete data or use a larger disk",
+			free>>20, s.dir, space.Floor>>20)
 	}
 	return nil
 }
@@ -277,12 +275,28 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return s.describe(m), content, nil
+	meta := s.describe(m)
+	meta.Peers = m.layout(s.holes(m))
+	return meta, content, nil
 }
 
 // open pins and opens the snapshot with the given id. The callback returns how many bytes to skip at the beginning
 // of each file.
 func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta, io.ReadCloser, error) {
+	m, content, err := s.newReader(id, from)
+	if err != nil {
+		return m, nil, err
+	}
+	end := s.space.BeginRead()
+	content.unpin = func() {
+		s.unpin(id)
+		end()
+	}
+	return m, content, nil
+}
+
+// newReader is like open for the checks of this package, which never keep an outdated snapshot for long.
+func (s *Snapshots) newReader(id string, from func(SnapshotFile) int64) (snapshotMeta, *snapshotReader, error) {
 	s.pin(id)
 	m, err := readSnapshotMeta(s.dir, id)
 	if err != nil {
@@ -329,7 +343,7 @@ func (s *Snapshots) NewestVerified() (*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	for _, m := range metas {
-		err := s.verify(m.ID, func() error { return nil })
+		err := s.verify(m.ID, nil, func() error { return nil })
 		if err == nil {
 			return s.describe(m), nil
 		}

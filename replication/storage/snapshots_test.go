@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 func TestSnapshotRoundTrip(t *testing.T) {
@@ -118,7 +119,7 @@ func TestSnapshotCrashLeftovers(t *testing.T) {
 
 func TestSnapshotNeedsRoom(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
-	room := uint64(snapshotReserve)
+	room := uint64(space.Floor)
 	s.free = func(string) (uint64, error) { return room, nil }
 	sink := createSnapshot(t, s, 1, 1)
 	room--

@@ -51,7 +51,7 @@ func (k *snapshotSink) begin(name string) error {
 	if err != nil {
 		return err
 	}
-	k.file, k.buf = f, bufio.NewWriterSize(durable.Steady(f), 256<<10)
+	k.file, k.buf = f, bufio.NewWriterSize(durable.Sparse(f), 256<<10)
 	k.data, k.checked = SnapshotFile{Name: name}, 0
 	return nil
 }

@@ -27,6 +27,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -40,6 +41,8 @@ type Config struct {
 	LogBytes uint64
 	// FreeSpace returns how many bytes can still be written to dir.
 	FreeSpace func(dir string) (uint64, error)
+	// Space is told when a snapshot is being read. It may be nil.
+	Space *space.Account
 	// Fatal is called for every failed write, because raft itself would continue after some failures.
 	Fatal     func(error)
 	Logger    *slog.Logger
@@ -127,6 +130,7 @@ func (s *Store) open(dir string) error {
 	if err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
+	s.disk.space = s.cfg.Space
 	s.disk.self.Servers = []raft.Server{s.cfg.Self}
 	s.Snapshots, s.disk.failpoint = s.disk, s.cfg.Failpoint
 	if err := s.loadHalt(); err != nil {

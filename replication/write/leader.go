@@ -18,7 +18,10 @@ import (
 // to the next leader.
 func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
 	own, forwarded := split(taken)
-	own, forwarded = w.admit(own), w.admit(w.dropDuplicates(term, forwarded))
+	forwarded = w.dropDuplicates(term, forwarded)
+	if refusal := w.cfg.Admit(Growing); refusal != nil {
+		own, forwarded = w.admit(own, refusal), w.admit(forwarded, refusal)
+	}
 	all := slices.Concat(own, forwarded)
 	if len(all) == 0 {
 		return nil
@@ -78,17 +81,13 @@ func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal 
 	return fresh
 }
 
-// admit refuses proposals if the disk is nearly full, and returns the accepted proposals. The higher the
+// admit is called if Growing records get the given refusal, and returns the accepted proposals. The higher the
 // Urgency of a proposal, the less free space it needs. A forwarded batch is accepted or refused as a whole;
 // its sender then retries the more urgent records in a separate batch.
 //
 // A retried batch whose outcome is unknown is given at least the urgency Freeing, because only writing it to the
 // log can settle its outcome. Such batches are rare: they were in flight when a leader or a connection was lost.
-func (w *Writer) admit(all []*proposal) []*proposal {
-	refusal := w.cfg.Admit(Growing)
-	if refusal == nil {
-		return all
-	}
+func (w *Writer) admit(all []*proposal, refusal error) []*proposal {
 	return slices.DeleteFunc(all, func(p *proposal) bool {
 		urgency := w.urgency(p)
 		if p.undecided {

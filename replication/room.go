@@ -1,0 +1,63 @@
+package replication
+
+import (
+	"context"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/task"
+)
+
+// reapplyTimeout is how long a node replays its own log before it makes room for a snapshot.
+const reapplyTimeout = 20 * time.Second
+
+// prepareInstall makes room for a snapshot of the given size from the leader.
+func (r *Replica) prepareInstall(bytes int64) error {
+	// Restoring the snapshot can take as much space again.
+	if r.cfg.Disk.Space.Check(2*bytes, false) == nil {
+		return nil
+	}
+	if r.cfg.Disk.Space.Check(bytes, false) != nil {
+		r.reapply()
+	}
+	return r.cfg.Disk.PrepareInstall(r.tasks, bytes)
+}
+
+// reapply applies the entries that this node knows to be committed. A restarted node cannot take the snapshots that
+// free its disk space before that, and a leader that has compacted those entries never confirms them.
+func (r *Replica) reapply() {
+	ctx, cancel := context.WithTimeout(r.tasks, reapplyTimeout)
+	defer cancel()
+	for !r.survivor.Reapply() {
+		if !task.Sleep(ctx, space.Poll) {
+			return
+		}
+	}
+}
+
+// prepareRestore removes the older snapshots if their space may be needed to restore the newest snapshot. They are
+// kept if the newest snapshot is damaged.
+func (r *Replica) prepareRestore() {
+	snapshots, err := r.storage.Snapshots.List()
+	if err == nil && len(snapshots) > 1 && r.cfg.Disk.Space.Check(snapshots[0].Size, false) != nil {
+		err = r.storage.Trim(r.tasks)
+	}
+	if err != nil {
+		r.cfg.Logger.Warn("low disk: cannot remove the older snapshots", "error", err)
+	}
+}
+
+// Dispensable reports whether this node is a follower that cannot catch up, while a majority of the voters is up to
+// date without it. Such a node can give up its data and its vote without the loss of a committed entry.
+func (r *Replica) Dispensable(ctx context.Context) bool {
+	return r.Halter.checkStuck(ctx) == nil && r.Halter.othersHaveQuorum(ctx)
+}
+
+// Applying reports whether the state machine is busy with entries or with a snapshot.
+func (r *Replica) Applying() bool {
+	_, busy := r.machine.Busy()
+	return busy
+}
+
+// Installing reports whether a snapshot from the leader is being received or restored.
+func (r *Replica) Installing() bool { return r.raft.Installing() }
