@@ -18,6 +18,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/keypair"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/otlp"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/systemd"
+	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
@@ -37,6 +39,9 @@ const (
 // the node, it might have to remove members that have just failed, which takes up to 15 s.
 const resignTimeout = 20 * time.Second
 
+// fullDiskPause is the time between two attempts to start a node whose disk is too full for that.
+const fullDiskPause = 5 * time.Second
+
 // serveCommand runs a node.
 type serveCommand struct {
 	Settings
@@ -48,7 +53,7 @@ func (*serveCommand) Help() string {
 }
 
 // Run runs the node until ctx ends or the node fails. If the node's data is damaged, Run restarts the node,
-// which then copies the data from the other nodes.
+// which then copies the data from the other nodes. If the disk is too full to start the node, Run keeps trying.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	var builders int
 	var memoryLimit func() uint64
@@ -99,6 +104,9 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 			return err
 		}
 		log.Error("restarting the node", "cause", err)
+		if space.Lacking(err) && !task.Sleep(ctx, fullDiskPause) {
+			return err
+		}
 	}
 }
 
@@ -138,7 +146,7 @@ func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 }
 
 // serve opens the node and serves the API until ctx ends or an error occurs. restart is true if the node's
-// data is damaged and a restart will repair it.
+// data is damaged and a restart will repair it, or if the node has run out of disk space while it was starting.
 func (c *serveCommand) serve(
 	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keypair.Pair, manager *systemd.Notifier,
 ) (restart bool, err error) {
@@ -152,7 +160,7 @@ func (c *serveCommand) serve(
 	manager.Starting()
 	n, err := openNode(ctx, cfg)
 	if err != nil {
-		return false, err
+		return space.Lacking(err) && ctx.Err() == nil, err
 	}
 	server := api.New(apiCfg, n)
 	served := make(chan error, 1)
@@ -174,7 +182,7 @@ func (c *serveCommand) serve(
 		err = fmt.Errorf("the node failed: %w", err)
 		// A failed node must stop responding at once, so do not wait for a leadership transfer.
 		handover = 0
-		restart = errors.Is(err, integrity.ErrDamaged)
+		restart = errors.Is(err, integrity.ErrDamaged) || space.Lacking(err) && n.Staleness() >= node.NeverUpToDate
 	case err = <-served:
 	}
 	return restart && ctx.Err() == nil, errors.Join(err, stop(server, n, handover))
