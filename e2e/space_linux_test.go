@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -84,35 +83,14 @@ func (c *Processes) grow() error {
 	return err
 }
 
-// growEvenly is like grow, and then resizes the disks so that every node has as little free space as the fullest
-// node. A cluster accepts writes while a majority has space, so a node with a larger snapshot could otherwise fill
-// its disk and stop receiving entries.
-func (c *Processes) growEvenly() error {
-	offset, err := c.nodes[0].exec(c.t, growBulk)
-	if err != nil {
-		return err
-	}
-	var used []uint64
-	for _, p := range c.nodes {
-		p.query(c.t, "SELECT 1", offset)
-		used = append(used, p.diskUsed())
-	}
-	const minFree = 160 // With this many MiB free, a node refuses inserts and still accepts deletes.
-	free := sqlDiskMiB - min(slices.Max(used), sqlDiskMiB-minFree)
-	for i, p := range c.nodes {
-		p.resizeDisk(used[i] + free)
-	}
-	return nil
-}
-
-// fillAndFree calls grow until the disks are full, removes the rows with a statement, and waits until writes resume.
-func (c *Processes) fillAndFree(grow func() error, statement string) {
+// fillAndFree adds rows until the disks are full, removes the rows with a statement, and waits until writes resume.
+func (c *Processes) fillAndFree(statement string) {
 	c.t.Helper()
 	p := c.nodes[0]
 	c.mustExec(createBulk, "CREATE TABLE IF NOT EXISTS later AS SELECT 1 a")
 	clienttest.WaitFor(c.t, "a refusal that names the table's file", func() (err error) {
 		for err == nil {
-			err = grow()
+			err = c.grow()
 		}
 		return checkInsufficientStorage(err, "drop or empty SQL tables")
 	})
@@ -125,13 +103,13 @@ func (c *Processes) fillAndFree(grow func() error, statement string) {
 }
 
 // TestSQLSpaceReturns checks that the space of deleted SQL data and of the WAL is returned to the file
-// system, on a leader and on a follower.
+// system, on a leader and on its followers.
 func TestSQLSpaceReturns(t *testing.T) {
 	t.Parallel()
-	c := newProcesses(t, 2, "--sqlite-enabled")
+	c := newProcesses(t, 3, "--sqlite-enabled")
 	c.onSmallMachines(tmpfsSize(sqlDiskMiB))
 	c.start()
-	c.fillAndFree(c.grow, "DROP TABLE bulk")
+	c.fillAndFree("DROP TABLE bulk")
 	c.awaitUsed(60)
 
 	// Write more than the disks can hold, while overlapping readers keep the WAL in use at all times.
@@ -163,7 +141,7 @@ func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 	c := newProcesses(t, 1, "--sqlite-enabled")
 	c.onSmallMachines(smallDisk)
 	c.start()
-	c.fillAndFree(c.grow, "DELETE FROM bulk")
+	c.fillAndFree("DELETE FROM bulk")
 }
 
 // TestReleaseSQLSpace takes a database of release 0.4.0, whose file cannot shrink, through an upgrade, a
@@ -201,7 +179,7 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.replace(c.nodes[1], now)
 	c.nodes[2].stop()
 	upgraded := &Processes{t: t, nodes: c.nodes[:2]}
-	upgraded.fillAndFree(upgraded.grow, "DELETE FROM bulk")
+	upgraded.fillAndFree("DELETE FROM bulk")
 	c.replace(c.nodes[1], before)
 	// The new leader refuses writes until it has measured the free disk space itself.
 	clienttest.WaitFor(t, "writes under the next leader", c.grow)
@@ -213,10 +191,7 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.nodes[2].Start()
 	c.WaitReady()
 	c.checkSQLFiles(plainFile)
-	c.fillAndFree(c.growEvenly, "DROP TABLE bulk")
-	for _, p := range c.nodes {
-		p.resizeDisk(sqlDiskMiB)
-	}
+	c.fillAndFree("DROP TABLE bulk")
 	c.checkSQLFiles(plainFile)
 	c.checkNeverRebuilt(t)
 
