@@ -24,10 +24,23 @@ import (
 // enough that an empty node does not consider its disk low on space and start to clean up.
 const smallDisk = "size=420m"
 
-// onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of
-// memory. Only this goroutine and the processes that it starts see the disks, which
-// disappear with them.
+// onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of memory.
 func (c *Processes) onSmallMachines(disk string) {
+	c.onOwnDisks(func(p *Process) { p.mountTmpfs(disk) })
+	for _, p := range c.nodes {
+		p.args = append([]string{"sh", "-c", `ulimit -n 1024 && GOMEMLIMIT=512MiB exec "$@"`, "sh"}, p.args...)
+	}
+}
+
+func (p *Process) mountTmpfs(options string) {
+	if err := unix.Mount("tmpfs", p.Dir, "tmpfs", 0, options); err != nil {
+		p.t.Skipf("needs the right to mount: %v", err)
+	}
+}
+
+// onOwnDisks calls mount to put a file system on each node's data directory. Only this goroutine and the
+// processes that it starts see the disks, which disappear with them.
+func (c *Processes) onOwnDisks(mount func(*Process)) {
 	// The thread is never unlocked, because no other goroutine may run in its mount namespace.
 	runtime.LockOSThread()
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
@@ -40,9 +53,7 @@ func (c *Processes) onSmallMachines(disk string) {
 		if err := os.Mkdir(p.Dir, 0o700); err != nil {
 			c.t.Fatal(err)
 		}
-		if err := unix.Mount("tmpfs", p.Dir, "tmpfs", 0, disk); err != nil {
-			c.t.Skipf("needs the right to mount: %v", err)
-		}
+		mount(p)
 		c.t.Cleanup(func() {
 			if err := unix.Unmount(p.Dir, 0); err != nil {
 				c.t.Error(err)
@@ -50,7 +61,6 @@ func (c *Processes) onSmallMachines(disk string) {
 		})
 		// Let the node derive the size limit of its log from the size of the disk.
 		p.environ = nil
-		p.args = append([]string{"sh", "-c", `ulimit -n 1024 && GOMEMLIMIT=512MiB exec "$@"`, "sh"}, p.args...)
 	}
 }
 

@@ -62,6 +62,18 @@ func (p *Process) resizeDisk(size uint64) {
 	}
 }
 
+// stopAndErase stops the node and removes all files from its file system.
+func (p *Process) stopAndErase() {
+	p.t.Helper()
+	p.stop()
+	files, _ := filepath.Glob(filepath.Join(p.Dir, "*"))
+	for _, file := range files {
+		if err := os.RemoveAll(file); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+}
+
 func tmpfsSize(mib uint64) string { return fmt.Sprintf("size=%dm", mib) }
 
 // awaitUsed waits until every node uses at most the given number of MiB on its file system.
@@ -154,20 +166,11 @@ func TestReleaseSQLSpace(t *testing.T) {
 		p.args = p.args[4:] // The program runs without the shell that sets its limits.
 		p.args[0] = before.program()
 	}
-	wipe := func(p *Process) {
-		p.stop()
-		files, _ := filepath.Glob(filepath.Join(p.Dir, "*"))
-		for _, file := range files {
-			if err := os.RemoveAll(file); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
 	c.start()
 	c.mustExec(createBulk, "CREATE TABLE kept AS SELECT 1 a", "DROP TABLE bulk")
 
 	// Wipe the first node and start it with the current version, so that this version replays the DROP TABLE.
-	wipe(c.nodes[0])
+	c.nodes[0].stopAndErase()
 	c.nodes[0].args[0] = now.program()
 	c.nodes[0].Start()
 	c.WaitReady()
@@ -198,7 +201,7 @@ func TestReleaseSQLSpace(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup")
 	output(t, exec.Command(now.program(), "backup", file, "--endpoints", c.nodes[0].URL))
 	for _, p := range c.nodes {
-		wipe(p)
+		p.stopAndErase()
 	}
 	output(t, exec.Command(now.program(), "restore", file, "--data-dir", c.nodes[0].Dir))
 	for _, p := range c.nodes {
