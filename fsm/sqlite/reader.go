@@ -27,6 +27,8 @@ type readers struct {
 	location location
 	running  chan struct{} // semaphore of running queries
 
+	gaps gaps
+
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
 	pins     atomic.Int64  // number of open Pins
