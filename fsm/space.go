@@ -10,16 +10,19 @@ import (
 // NewSQLReclaimer returns a Reclaimer, which returns the free space of the SQL database to the file system.
 // If one of its steps hits a disk error, the next Apply returns that error.
 func (f *FSM) NewSQLReclaimer() *sqlite.Reclaimer {
-	return f.view.SQL.NewReclaimer(func() {
-		f.writer.lock()
-		defer f.writer.unlock()
-		if f.failed != nil || !f.started || f.view.Dropped != nil {
-			return
-		}
-		if err := f.view.SQL.RunChore(); err != nil {
-			f.failed = fmt.Errorf("return the free space of the SQL database: %w", err)
-		}
-	})
+	return f.view.SQL.NewReclaimer(f.RunSQLChore)
+}
+
+// RunSQLChore calls sqlite.Store.RunChore between two entries. If that fails, the next Apply returns the error.
+func (f *FSM) RunSQLChore() {
+	f.writer.lock()
+	defer f.writer.unlock()
+	if f.failed != nil || !f.started || f.view.Dropped != nil {
+		return
+	}
+	if err := f.view.SQL.RunChore(); err != nil {
+		f.failed = fmt.Errorf("return the free space of the SQL database: %w", err)
+	}
 }
 
 // ConvertSQL converts the SQL database to a file that can shrink. It also raises the record format, so that

@@ -37,6 +37,7 @@ const (
 // connection.
 type checkpointer struct {
 	location location
+	gaps     *gaps
 	log      *slog.Logger
 	wg       sync.WaitGroup
 	cancel   context.CancelFunc
@@ -55,12 +56,19 @@ type checkpointer struct {
 	c  *conn
 }
 
-func newCheckpointer(loc location, log *slog.Logger) *checkpointer {
+func newCheckpointer(loc location, gaps *gaps, log *slog.Logger) *checkpointer {
 	ctx, cancel := context.WithCancel(context.Background())
-	k := &checkpointer{location: loc, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
+	k := &checkpointer{location: loc, gaps: gaps, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
 	k.requests = make(chan func())
 	k.wg.Go(func() { k.run(ctx) })
 	return k
+}
+
+// afterCommit reports the size of the WAL to the readers and to the checkpointer. It returns the result of
+// checkpointer.committed.
+func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
+	s.readers.walPages.Store(int64(pages))
+	return s.checkpointer.committed(pages, large)
 }
 
 // committed is called after each commit with the number of pages in the WAL. The second argument is true if

@@ -115,8 +115,8 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open: %w", err)
 	}
-	s.checkpointer = newCheckpointer(s.location, s.log)
 	s.readers = newReaders(s.location, cfg.Readers)
+	s.checkpointer = newCheckpointer(s.location, &s.readers.gaps, s.log)
 	if !exists && !cfg.Open {
 		return s, nil
 	}
@@ -152,13 +152,6 @@ func (s *Store) open() error {
 	s.countMemory()
 	s.countPages()
 	return nil
-}
-
-// afterCommit reports the size of the WAL to the readers and to the checkpointer. It returns the result of
-// checkpointer.committed.
-func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
-	s.readers.walPages.Store(int64(pages))
-	return s.checkpointer.committed(pages, large)
 }
 
 // replaysFromStart reports whether the database is left over from before a restart, and still has the saved
