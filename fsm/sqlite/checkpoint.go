@@ -19,7 +19,7 @@ import (
 const (
 	// checkpointPages is how many pages the WAL grows by between background checkpoints.
 	checkpointPages = 2000
-	// restartPages is the size of the WAL at which the writer itself runs a checkpoint, so
+	// restartPages is the size of the WAL at which the store makes a gap between its readers (see gaps), so
 	// that the WAL restarts. Otherwise it would grow as long as there are writes.
 	restartPages = 16000
 	// largePages is the number of written pages from which the commit of background SQL (see Lane) counts
@@ -28,7 +28,7 @@ const (
 	largePages = 1000
 	// overduePages is how far the WAL may grow past restartPages while the writer waits for the background
 	// checkpoints of large commits.
-	overduePages = 4 * restartPages
+	overduePages = restartPages / 2
 	// paceBytes is the number of bytes that a throttled checkpoint writes to the disk at a time.
 	paceBytes = 1 << 20
 )
@@ -44,15 +44,15 @@ type checkpointer struct {
 	wake     chan struct{} // requests a background checkpoint; capacity 1
 	large    atomic.Int64  // the number of large commits that are not checkpointed yet
 
-	requests  chan func()
-	exclusive atomic.Bool // while true, the writer must not run checkpoints itself
+	requests chan func()
+	early    atomic.Bool // set by Store.ShareGap until the next commit
 
 	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
 	pages    int // the size after the last commit
 	lastWake int
 	due      int // the size when the WAL first exceeded restartPages, or 0 until then
 
-	mu sync.Mutex // held during a checkpoint
+	mu sync.Mutex // held during a checkpoint in the background or in a gap
 	c  *conn
 }
 
@@ -64,17 +64,27 @@ func newCheckpointer(loc location, gaps *gaps, log *slog.Logger) *checkpointer {
 	return k
 }
 
-// afterCommit reports the size of the WAL to the readers and to the checkpointer. It returns the result of
-// checkpointer.committed.
-func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
+// afterCommit is called after each commit, with the arguments of checkpointer.committed. It asks for a restart of the
+// WAL or for a background checkpoint, if one is due.
+func (s *Store) afterCommit(pages int, large bool) {
+	k := s.checkpointer
 	s.readers.walPages.Store(int64(pages))
-	return s.checkpointer.committed(pages, large)
+	attempting := k.gaps.request(k.committed(pages, large), pages)
+	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint
+	// needs two fsyncs, which delay the writes to the Raft log.
+	if large || !attempting && pages-k.lastWake >= checkpointPages {
+		k.lastWake = pages
+		select {
+		case k.wake <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // committed is called after each commit with the number of pages in the WAL. The second argument is true if
 // the commit ends background SQL (see Lane) that has written at least largePages pages. The result reports
-// whether the writer must run a checkpoint itself.
-func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
+// whether the WAL should restart.
+func (k *checkpointer) committed(pages int, large bool) (restart bool) {
 	if pages < k.pages {
 		k.pages, k.lastWake, k.due = 0, 0, 0 // the WAL has restarted
 	}
@@ -87,17 +97,8 @@ func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
 	if large {
 		k.large.Add(1)
 	}
-	checkpoint = (overdue || k.due != 0 && k.large.Load() == 0) && !k.exclusive.Load()
-	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint
-	// needs two fsyncs, which delay the writes to the Raft log.
-	if !checkpoint && (large || pages-k.lastWake >= checkpointPages) {
-		k.lastWake = pages
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
-	}
-	return checkpoint
+	early := k.early.Swap(false) && pages > restartPages/2
+	return overdue || (k.due != 0 || early) && k.large.Load() == 0
 }
 
 func (k *checkpointer) run(ctx context.Context) {
@@ -110,7 +111,7 @@ func (k *checkpointer) run(ctx context.Context) {
 			continue
 		case <-k.wake:
 		}
-		if err := k.checkpoint(nil); err != nil && !errors.Is(err, sqlite3.BUSY) {
+		if err := k.checkpoint(ctx, nil); err != nil && !errors.Is(err, sqlite3.BUSY) {
 			k.log.Warn("cannot make a checkpoint of the SQL database", "error", err)
 		}
 	}
@@ -118,11 +119,11 @@ func (k *checkpointer) run(ctx context.Context) {
 
 // request runs a throttled checkpoint on the background goroutine and waits for it. If the checkpoint copies
 // the whole WAL, the given callback is called with the number of pages in the WAL. The callback runs before
-// the checkpointer does anything else.
+// any other checkpoint.
 func (k *checkpointer) request(ctx context.Context, complete func(pages int) error) error {
 	done := make(chan error, 1)
 	select {
-	case k.requests <- func() { done <- k.checkpoint(complete) }:
+	case k.requests <- func() { done <- k.checkpoint(ctx, complete) }:
 		return <-done
 	case <-ctx.Done():
 		return ctx.Err()
@@ -130,8 +131,9 @@ func (k *checkpointer) request(ctx context.Context, complete func(pages int) err
 }
 
 // checkpoint runs one checkpoint. If it copies the whole WAL, it invokes the callback complete, which may
-// be nil.
-func (k *checkpointer) checkpoint(complete func(pages int) error) error {
+// be nil. If the store is making a gap, checkpoint waits for that first, unless ctx is done.
+func (k *checkpointer) checkpoint(ctx context.Context, complete func(pages int) error) error {
+	defer k.gaps.leave(k.gaps.enter(ctx, useCheckpoint))
 	k.location.replacing.RLock()
 	defer k.location.replacing.RUnlock()
 	k.mu.Lock()

@@ -38,6 +38,7 @@
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
+//	gap.go, restart.go                           restarting the WAL although its readers overlap
 //	filekind.go, reclaim.go, freelist.go         returning free space to the file system
 //	freeorder.go, pager.go                       sorting the free list, so that a vacuum is fast
 //
@@ -95,7 +96,8 @@
 //  16. The stack pointer of an idle engine can be moved. An engine without stack or heap panics, and its files can
 //     be closed without calling it (stack.go, conn.abandon; TestNested, TestOutOfMemory).
 //  17. PRAGMA schema_version starts a read transaction without the schema, and the transaction outlasts a reload
-//     of the schema (readtransaction.go; TestBeginReadsNoSchema, TestSchemaOfTheReadTransaction).
+//     of the schema (readtransaction.go; TestBeginReadsNoSchema, TestSchemaOfTheReadTransaction). A read
+//     transaction that begins after a complete checkpoint lets the WAL restart (restart.go; TestWALRestartsBeforeLane).
 //
 // These properties only serve to measure costs. They decide results only in records before
 // record.FormatScheduled:

@@ -223,11 +223,20 @@ func (l *Lane) failure() error {
 }
 
 // start starts the goroutine.
-func (l *Lane) start(s *session) {
-	l.session <- s
+func (l *Lane) start(s *session, k *checkpointer) {
 	l.done = make(chan struct{})
 	go func() {
 		defer close(l.done)
+		// The WAL cannot restart within a transaction, so a gap for which queries are waiting comes first. A
+		// commit or a rollback ends this wait, because apply then waits for the Lane.
+		k.gaps.await(l.queries, func(g gapState) bool { return !g.holdsQueries || g.clear })
+		if err := s.w.maintain(k.useGap); err != nil {
+			l.update(func() { l.err = err }) // The writer is unusable, even if the Lane is already closed.
+			l.fileFailed.Store(true)
+			s.ended = true
+		}
+		defer k.gaps.leave(k.gaps.enter(l.ctx, useLane))
+		l.session <- s
 		l.fail(recovering(l.runAll))
 	}()
 }

@@ -150,7 +150,7 @@ func TestLanesRestartWAL(t *testing.T) {
 	for _, tt := range []struct{ step, from, to int }{
 		{largePages - 1, restartPages, restartPages + largePages},
 		{largePages, restartPages + overduePages, restartPages + overduePages + 3*largePages},
-		{2 * overduePages, 4 * overduePages, 6 * overduePages},
+		{2 * restartPages, 4 * restartPages, 6 * restartPages},
 	} {
 		k, pages := &checkpointer{}, tt.step // This checkpointer never runs a background checkpoint.
 		for ; pages <= tt.to && !k.committed(pages, tt.step >= largePages); pages += tt.step {

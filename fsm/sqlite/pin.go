@@ -30,7 +30,7 @@ func (s *Store) Pin() *Pin {
 	if s.replayUntil != 0 || q.pins.Load() >= maxPins {
 		return nil
 	}
-	r := &Reader{readers: q, internal: true}
+	r := q.internalReader(usePin)
 	err := r.connect()
 	if err == nil {
 		err = r.Begin(0)

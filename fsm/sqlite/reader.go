@@ -58,6 +58,7 @@ func newReaders(loc location, limit int) *readers {
 type Reader struct {
 	readers    *readers
 	c          *conn
+	use        *walUse
 	generation int
 	internal   bool  // true if the reader does not count as a running query
 	lent       int64 // the size of this reader's page cache, included in readers.lent
@@ -71,7 +72,8 @@ type Reader struct {
 	schemaDue bool
 }
 
-// Reader returns a connection for a query. It blocks while too many queries are running.
+// Reader returns a connection for a query. It blocks while too many queries are running, and during the
+// checkpoint that restarts the WAL. The query of a client should call YieldQuery first.
 func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 	q := s.readers
 	select {
@@ -79,9 +81,9 @@ func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	r := &Reader{readers: q}
+	r := &Reader{readers: q, use: q.gaps.enter(ctx, useQuery)}
 	if err := r.connect(); err != nil {
-		<-q.running
+		r.Close()
 		return nil, err
 	}
 	return r, nil
@@ -95,7 +97,7 @@ func (s *Store) Running() int { return len(s.readers.running) }
 // Otherwise it only keeps the pages of this version, and does not load the schema.
 func (s *Store) view(compiles bool) (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
-		r := &Reader{readers: s.readers, internal: true}
+		r := s.readers.internalReader(useView)
 		err := r.connect()
 		if err == nil {
 			err = r.Begin(0)
@@ -116,6 +118,11 @@ func (s *Store) view(compiles bool) (*Reader, error) {
 		}
 		return r, nil
 	})
+}
+
+// internalReader returns a Reader without a connection, which does not count as a running query. It never blocks.
+func (q *readers) internalReader(kind useKind) *Reader {
+	return &Reader{readers: q, internal: true, use: q.gaps.enter(context.Background(), kind)}
 }
 
 // enlarge reopens r on a connection with enough memory for any schema, and begins a new read transaction.
@@ -176,6 +183,7 @@ func (r *Reader) Close() {
 	if r.c != nil {
 		r.release()
 	}
+	r.readers.gaps.leave(r.use)
 	if !r.internal {
 		r.readers.takeBack(r.lent)
 		<-r.readers.running
@@ -234,6 +242,7 @@ func (q *readers) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
+	q.gaps.cancel()
 	q.invalidate()
 }
 

@@ -42,25 +42,40 @@ type chore struct {
 	done chan error // receives the result of run; capacity 1
 }
 
-// RunChore runs the Reclaimer's pending task, if there is one and the writing connection is free. It must
-// be called between entries. An error is fatal.
+// RunChore runs the Reclaimer's pending task, if there is one, and restarts the WAL if its readers have left a gap for
+// that. It does nothing unless the writing connection is free. It must be called between entries. An error is fatal.
 func (s *Store) RunChore() error {
-	if s.chore.Load() == nil || !s.writerIsFree() {
+	if !s.writerIsFree() {
 		return nil
 	}
-	c := s.chore.Swap(nil)
-	var err error
-	if s.w != nil {
-		err = recovering(func() error { return c.run(s.w) })
+	if c := s.chore.Swap(nil); c != nil {
+		var result error
+		err := s.w.maintain(func(w *writer) error {
+			result = recovering(func() error { return c.run(w) })
+			return result
+		})
+		c.done <- result
+		if err != nil {
+			return s.fatal(err)
+		}
 	}
-	c.done <- err
+	return s.fatal(s.w.maintain(s.checkpointer.useGap))
+}
+
+// maintain runs a task that changes no data, unless w is nil. The transaction of w must be empty. If the disk or the
+// engine's memory is full, maintain replaces the connection and gives the task up. An error is fatal.
+func (w *writer) maintain(run func(*writer) error) error {
+	if w == nil {
+		return nil
+	}
+	err := recovering(func() error { return run(w) })
 	if err == nil {
 		return nil
 	}
-	if full, _ := s.w.c.explain(err); full || isEnginePanic(err) {
-		err = s.w.reconnect()
+	if full, _ := w.c.explain(err); full || isEnginePanic(err) {
+		return w.reconnect()
 	}
-	return s.fatal(err)
+	return err
 }
 
 // Reclaimer returns unused space in the database and its WAL to the file system. Nodes need not coordinate
@@ -98,6 +113,7 @@ func (r *Reclaimer) withWriter(ctx context.Context, fn func(*writer) error) erro
 // reclaimPlan describes the work for one call of Reclaim.
 type reclaimPlan struct {
 	due      bool  // true if the database or the WAL should shrink
+	short    bool  // true if the disk is nearly full
 	vacuum   bool  // true if an incremental vacuum should run
 	punch    int64 // the number of free pages to punch out of a file that cannot shrink
 	walBytes int64 // the size to which the WAL file is truncated
@@ -119,14 +135,14 @@ func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
 	for more := err == nil && p.due; more && err == nil; {
 		more, err = r.round(ctx, &p)
 	}
-	if errors.Is(err, sqlite3.BUSY) { // the writer is running a checkpoint
+	if errors.Is(err, sqlite3.BUSY) { // Another program is running a checkpoint.
 		return nil
 	}
 	return err
 }
 
 func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
-	p := reclaimPlan{walBytes: busyWALBytes, walPages: restartPages}
+	p := reclaimPlan{short: short, walBytes: busyWALBytes, walPages: restartPages}
 	if short || r.entry == r.s.at.entry {
 		p.walBytes = idleWALBytes
 	}
@@ -154,13 +170,6 @@ func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
 // a reader may still need the content of those pages.
 func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 	k := r.s.checkpointer
-	k.exclusive.Store(true)
-	defer k.exclusive.Store(false)
-	// Run an empty task on the writing connection, in order to wait for any checkpoint that the writer
-	// began before k.exclusive was set.
-	if err := r.withWriter(ctx, func(*writer) error { return nil }); err != nil {
-		return err
-	}
 	return k.request(ctx, func(int) error {
 		r.punched = pages
 		return punchFreePages(k.location.path)
@@ -175,6 +184,10 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 		copied = pages
 		return nil
 	})
+	if err == nil && p.short && r.s.readers.walPages.Load() >= int64(p.walPages) {
+		err = r.makeGap(ctx)
+		copied = max(copied, 0) // After a gap, the writer counts no pages until its next commit.
+	}
 	for n := 0; n < roundSteps && err == nil; n++ {
 		var worked bool
 		err = r.withWriter(ctx, func(w *writer) (err error) {
@@ -192,6 +205,19 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 	return progress, err
 }
 
+// makeGap makes one attempt to restart the WAL, however short it is, and waits for the end of that attempt.
+func (r *Reclaimer) makeGap(ctx context.Context) error {
+	g := &r.s.readers.gaps
+	err := r.withWriter(ctx, func(w *writer) error {
+		g.request(true, w.pages)
+		return nil
+	})
+	if err == nil && g.await(ctx, func(s gapState) bool { return s.attempt == nil || s.clear }).clear {
+		err = r.withWriter(ctx, r.s.checkpointer.useGap)
+	}
+	return err
+}
+
 // SnapshotsAreOversized reports whether the file has shrunk so much that the snapshots should be replaced.
 func (r *Reclaimer) SnapshotsAreOversized() bool {
 	return r.size > 0 && r.waited == 0 && r.s.copy.isOversized(r.size)
@@ -205,7 +231,7 @@ func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.largest.Store(r.s.copy.size.Lo
 func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error) {
 	var restarts bool
 	if copied {
-		if restarts, err = w.prepareRestart(); err != nil {
+		if restarts, err = w.checkpoint(sqlite3.CHECKPOINT_RESTART); err != nil {
 			return false, err
 		}
 	}
@@ -230,20 +256,6 @@ func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error)
 
 // walBytes returns the length of the committed part of the WAL.
 func (w *writer) walBytes() int64 { return walHeader + int64(w.pages)*(frameHeader+pageSize) }
-
-// prepareRestart tries to make the next commit restart the fully checkpointed WAL, and reports whether it
-// has succeeded. It does not wait for readers.
-func (w *writer) prepareRestart() (bool, error) {
-	if err := errors.Join(w.c.exec("ROLLBACK"), w.c.db.BusyTimeout(0)); err != nil {
-		return false, err
-	}
-	w.forgetOperations()
-	_, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_RESTART)
-	if err != nil && !errors.Is(err, sqlite3.BUSY) {
-		return false, err
-	}
-	return err == nil, errors.Join(w.c.db.BusyTimeout(busyTimeout), w.begin())
-}
 
 // vacuum removes free pages for about stepTime, and reports whether any are left.
 func (w *writer) vacuum() (more bool, err error) {

@@ -44,7 +44,7 @@ func TestStepsEqual(t *testing.T) {
 					}
 				}
 				var err error
-				if w, err = openWriter(at, func(int, bool) bool { return false }); err != nil {
+				if w, err = openWriter(at, func(int, bool) {}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -56,7 +56,7 @@ func (s *Store) StartLane() error {
 		session.shared = s.w.recordBudget(s.lane.steps[0].Format)
 	}
 	s.w.detach(s.lane.ctx)
-	s.lane.start(session)
+	s.lane.start(session, s.checkpointer)
 	return nil
 }
 

@@ -35,11 +35,11 @@ const (
 // record.FormatScheduled, the remaining records are refused once too many steps have been repeated.
 type writer struct {
 	location    location
-	committed   func(pages int, large bool) (checkpoint bool)
+	committed   func(pages int, large bool)
 	c           *conn
 	space       int64 // the size of the connection's address space in bytes
 	log         *changeLog
-	pages       int             // the number of pages in the WAL
+	pages       int             // the number of pages in the WAL, or 0 if only the next commit will tell
 	maxPages    int64           // the current value of PRAGMA max_page_count
 	usedAtStart int64           // pages in use when the current entry began
 	uncommitted roaring.Bitmap  // zero-based indexes of the pages written since the last commit
@@ -97,8 +97,8 @@ const (
 )
 
 // openWriter opens the database at loc and begins the first transaction. committed is called
-// after each commit; see checkpointer.committed.
-func openWriter(loc location, committed func(pages int, large bool) bool) (*writer, error) {
+// after each commit; see Store.afterCommit.
+func openWriter(loc location, committed func(pages int, large bool)) (*writer, error) {
 	space, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return nil, err
@@ -205,14 +205,8 @@ func (w *writer) next() error {
 	if err := w.reloadSchema(); err != nil {
 		return err
 	}
-	checkpoint := w.committed(w.pages, w.large)
+	w.committed(w.pages, w.large)
 	w.large = false
-	if checkpoint {
-		_, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE)
-		if err != nil && !errors.Is(err, sqlite3.BUSY) {
-			return err
-		}
-	}
 	if w.temporary {
 		return w.dropTemporary()
 	}

@@ -11,7 +11,7 @@ import (
 // must succeed.
 func testWriter(t *testing.T) (*writer, func(sql string)) {
 	t.Helper()
-	w, err := openWriter(location{path: filepath.Join(t.TempDir(), "test.db")}, func(int, bool) bool { return false })
+	w, err := openWriter(location{path: filepath.Join(t.TempDir(), "test.db")}, func(int, bool) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,98 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// YieldQuery delays a new query while the store waits for the running queries to end, so that the WAL can restart. It
+// waits for one attempt at most, within the limits of WithGapTimeout. The caller must hold nothing that a running query
+// or a transaction may need, such as a turn on a core.
+func (s *Store) YieldQuery(ctx context.Context) {
+	g := &s.readers.gaps
+	if first := g.state(); first.holdsQueries {
+		ctx, cancel := WithGapTimeout(ctx)
+		defer cancel()
+		g.await(ctx, func(now gapState) bool { return now.attempt != first.attempt || !now.holdsQueries })
+	}
+}
+
+// WithGapTimeout returns the context in which a request waits for a restart of the WAL. It ends after MaxGapWait, or
+// after half of the time that ctx has left, so that the request can still succeed.
+func WithGapTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	wait := MaxGapWait
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, wait)
+}
+
+// ServeGaps calls offer whenever the readers have left a gap in which the WAL can restart, until ctx is done. offer must
+// call RunChore between two entries. Without ServeGaps, the waiting queries would depend on the arrival of an entry.
+func (s *Store) ServeGaps(ctx context.Context, offer func()) {
+	// An offer has no effect while a Lane has the writing connection. Such a Lane uses the gap itself, or is ending in
+	// an entry after which RunChore is called anyway.
+	var served gapState
+	for {
+		served = s.readers.gaps.await(ctx, func(now gapState) bool { return now != served })
+		if ctx.Err() != nil {
+			return
+		}
+		if served.clear {
+			offer()
+		}
+	}
+}
+
+// WatchPinnedGaps calls began when the store tries to restart a WAL that Pins have been using, and calls the returned
+// function when that attempt has ended. In between, the caller must keep the whole cluster from beginning transactions
+// that need a Pin. WatchPinnedGaps returns when ctx is done.
+func (s *Store) WatchPinnedGaps(ctx context.Context, began func() (ended func())) {
+	g := &s.readers.gaps
+	for {
+		first := g.await(ctx, func(now gapState) bool { return now.pinned && !now.clear })
+		if ctx.Err() != nil {
+			return
+		}
+		ended := began()
+		g.await(ctx, func(now gapState) bool { return now.attempt != first.attempt })
+		ended()
+	}
+}
+
+// ShareGap tells the store that the cluster holds transactions back. The store then restarts a WAL that is only half as
+// long as usual, so that one pause serves all nodes.
+func (s *Store) ShareGap() { s.checkpointer.early.Store(true) }
+
+// useGap makes the next commit restart the WAL, if the readers have left a gap for that. Readers that begin afterwards
+// read only the database file, and do not prevent the restart. The caller must own w, whose transaction must be empty.
+func (k *checkpointer) useGap(w *writer) (err error) {
+	if !k.gaps.state().clear || !k.mu.TryLock() {
+		return nil
+	}
+	defer k.mu.Unlock()
+	var restarts bool
+	defer func() { k.gaps.finish(restarts) }()
+	if restarts, err = w.checkpoint(sqlite3.CHECKPOINT_RESTART); restarts {
+		w.pages = 0
+		w.committed(0, false)
+	}
+	return err
+}
+
+// checkpoint runs a checkpoint on the writing connection, whose transaction must be empty. It does not wait for
+// readers, and reports whether it has done all that mode asks for.
+func (w *writer) checkpoint(mode sqlite3.CheckpointMode) (bool, error) {
+	if err := errors.Join(w.c.exec("ROLLBACK"), w.c.db.BusyTimeout(0)); err != nil {
+		return false, err
+	}
+	w.forgetOperations()
+	_, _, err := w.c.db.WALCheckpoint("main", mode)
+	if err != nil && !errors.Is(err, sqlite3.BUSY) {
+		return false, err
+	}
+	return err == nil, errors.Join(w.c.db.BusyTimeout(busyTimeout), w.begin())
+}

@@ -1,0 +1,212 @@
+package sqlite_test
+
+import (
+	"context"
+	"os"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+)
+
+const (
+	// sqlRewrite adds about 3 MiB to the WAL, and writesPerWAL such statements make its restart due.
+	sqlRewrite   = "UPDATE t SET n = n + 1"
+	writesPerWAL = 22
+)
+
+// walTest runs test with a simulated clock, on a replica that has the table for sqlRewrite.
+func walTest(t *testing.T, test func(*testing.T, *replica)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, t.TempDir())
+		r.must(sql("CREATE TABLE t AS SELECT 0 n, zeroblob(3900) b FROM generate_series(1, 750)"))
+		test(t, r)
+	})
+}
+
+func (r *replica) check(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *replica) rewrite(times int) {
+	for range times {
+		r.must(sql(sqlRewrite))
+		synctest.Wait()
+	}
+}
+
+// startRewrite starts a Lane that runs sqlRewrite.
+func (r *replica) startRewrite() *sqlite.Lane {
+	l := r.OpenLane([]sqlite.Step{{Op: record.StepExec, Exec: sql(sqlRewrite), Format: r.format}}, false)
+	r.check(r.StartLane())
+	synctest.Wait()
+	return l
+}
+
+// commitLane applies an entry that commits the Lane.
+func (r *replica) commitLane() {
+	r.t.Helper()
+	r.index++
+	if f, err := r.CommitLane(&record.Change{Format: r.format}, r.index); f != nil || err != nil {
+		r.t.Fatal(f, err)
+	}
+	r.check(r.Flush())
+	r.check(r.Commit(r.index))
+	r.check(r.Next())
+	synctest.Wait()
+}
+
+func (r *replica) walMiB() int64 {
+	info, err := os.Stat(r.path + "-wal")
+	r.check(err)
+	return info.Size() >> 20
+}
+
+// read starts a query as a node does, as soon as the store lets it. The query lasts until end is called.
+func (r *replica) read() (end func()) {
+	ctx, cancel := context.WithCancel(r.t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		r.YieldQuery(ctx)
+		q, err := r.Reader(ctx)
+		if err == nil {
+			defer q.Close()
+			err = q.Begin(0)
+		}
+		if err != nil && ctx.Err() == nil {
+			r.t.Error(err)
+		}
+		<-ctx.Done()
+	})
+	synctest.Wait()
+	return func() {
+		cancel()
+		wg.Wait()
+		synctest.Wait()
+	}
+}
+
+// relay starts a query. Each call of next starts another query, and only then ends the previous one.
+func (r *replica) relay() (next func()) {
+	end := r.read()
+	r.t.Cleanup(func() { end() })
+	return func() {
+		previous := end
+		end = r.read()
+		previous()
+	}
+}
+
+// queryDelay returns how long a new query has to wait.
+func (r *replica) queryDelay() time.Duration {
+	began := time.Now()
+	r.YieldQuery(r.t.Context())
+	return time.Since(began)
+}
+
+func TestWALRestartsUnderOverlappingQueries(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		next, began := r.relay(), time.Now()
+		for range 2 * writesPerWAL {
+			r.rewrite(1)
+			next()
+		}
+		if size, waited := r.walMiB(), time.Since(began); size > 80 || waited > 0 {
+			t.Errorf("the WAL has %d MiB, and apply has waited for %v", size, waited)
+		}
+		r.expectQuery("SELECT min(n) FROM t", "44")
+	})
+}
+
+func TestWALRestartsBeforeLane(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		end, began := r.read(), time.Now()
+		r.rewrite(writesPerWAL)
+		r.startRewrite()
+		if r.commitLane(); time.Since(began) > 0 {
+			t.Error("the commit has waited for a query")
+		}
+		size := r.walMiB()
+		r.startRewrite()
+		end()
+		if r.queryDelay() > 0 {
+			t.Error("a query has waited for the write lock")
+		}
+		defer r.read()()
+		if r.commitLane(); r.walMiB() > size {
+			t.Error("the WAL has not restarted")
+		}
+		r.expectQuery("SELECT min(n) FROM t", "24")
+	})
+}
+
+func TestWALLongQueryDelaysOthersOnce(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		end := r.read()
+		r.rewrite(writesPerWAL)
+		if delay := r.queryDelay(); delay == 0 || delay > 2*time.Second {
+			t.Errorf("the first query has waited for %v", delay)
+		}
+		if r.rewrite(2); r.queryDelay() > 0 {
+			t.Error("a second query has waited")
+		}
+		// The WAL restarts when the long query ends, without another entry.
+		go r.ServeGaps(t.Context(), func() { r.check(r.RunChore()) })
+		end()
+		size := r.walMiB()
+		defer r.read()()
+		if r.rewrite(1); r.walMiB() > size {
+			t.Error("the WAL has not restarted")
+		}
+	})
+}
+
+func TestWALFailedAttemptsBackOff(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		next := r.relay()
+		r.rewrite(writesPerWAL)
+		for attempt := range 4 {
+			if delay := r.queryDelay(); (delay > 0) != (attempt < 2) {
+				t.Errorf("long query %d has delayed another query by %v", attempt, delay)
+			}
+			next()
+			r.rewrite(1)
+		}
+	})
+}
+
+func TestWALPinsAndSnapshotsDelayNoQuery(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		defer r.Pin().Release()
+		if r.rewrite(writesPerWAL); r.queryDelay() > 0 {
+			t.Error("a query has waited for a transaction")
+		}
+		z, err := r.Freeze(true)
+		r.check(err)
+		if r.rewrite(writesPerWAL); r.queryDelay() > 0 {
+			t.Error("a query has waited for a snapshot")
+		}
+		r.check(z.Release())
+	})
+}
+
+func TestWALShrinksUnderLoadOnFullDisk(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		next := r.relay()
+		r.rewrite(writesPerWAL / 2)
+		r.check(r.NewReclaimer(func() {
+			r.must(sql("UPDATE t SET n = n + 1 WHERE rowid = 1")) // The entry also runs the chore.
+			next()
+		}).Reclaim(t.Context(), true))
+		if size := r.walMiB(); size > 1 {
+			t.Errorf("the WAL has %d MiB", size)
+		}
+	})
+}
