@@ -111,6 +111,7 @@ func (s *SQL) Rows(ctx context.Context, r Read) (*Rows, error) {
 	if err := s.CheckEnabled(); err != nil {
 		return nil, err
 	}
+	s.store().YieldQuery(ctx)
 	turn, _, err := s.n.beginSearch(ctx, r)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,8 +57,12 @@ func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
 
 // run drives the queue while this node is the leader. It ends idle transactions, completes or aborts slow
 // requests (SQL that runs in the background instead of during apply), and resumes the requests that wait for the
-// write lock.
+// write lock. On every node, it also serves the restarts of SQLite's WAL.
 func (q *sqlQueue) run(ctx context.Context) {
+	var wal sync.WaitGroup
+	defer wal.Wait()
+	wal.Go(func() { q.store.SQL().ServeGaps(ctx, q.store.RunSQLChore) })
+	wal.Go(func() { q.announceGaps(ctx) })
 	table := q.store.SQLTransactions()
 	var term uint64 // the last Raft term in which this node was seen to be the leader
 	var since int64
@@ -82,6 +87,16 @@ func (q *sqlQueue) run(ctx context.Context) {
 		case <-due:
 		}
 	}
+}
+
+// announceGaps asks all nodes to hold new transactions back whenever transactions keep this node from restarting
+// SQLite's WAL. A proposal that fails is not repeated, because both the attempt and the pause end by themselves.
+func (q *sqlQueue) announceGaps(ctx context.Context) {
+	q.store.SQL().WatchPinnedGaps(ctx, func() (ended func()) {
+		pause, resume := sqltx.NewPause()
+		q.advance(ctx, pause)
+		return func() { q.advance(ctx, resume) }
+	})
 }
 
 // lead does one round of the leader's work on the queue: if an idle transaction has timed out, or background SQL

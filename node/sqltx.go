@@ -43,6 +43,9 @@ func (s *SQL) Begin(
 	if mode == record.SQLImmediate && s.Transactions().Waiting >= lingerQueue {
 		ctx = replication.Linger(ctx, beginLinger)
 	}
+	if mode != record.SQLImmediate {
+		s.n.fsm.SQLTransactions().YieldBegin(ctx)
+	}
 	res, err := s.n.write(ctx, &record.SQLBegin{Owner: owner, Mode: mode, TimeoutMS: timeout.Milliseconds()}, w)
 	if err != nil {
 		return nil, res.Offset, err

@@ -92,8 +92,8 @@ func (q *sqlQueue) blocked() bool {
 	return blocker != 0 && blocker == q.holder()
 }
 
-// newWaiter returns a random, nonzero id under which this node waits for the result of a queued request;
-// see record.Header.Waiter.
+// newWaiter returns a random, odd id under which this node waits for the result of a queued request;
+// see record.Header.Waiter. The even ids belong to sqltx.NewPause.
 func newWaiter() uint64 { return rand.Uint64() | 1 }
 
 // submit replicates a request that may be queued for the SQL write lock, and waits for its final result. waiter is

@@ -14,6 +14,7 @@
 //	limits.go       the timeouts that clients set
 //	agenda.go       what the leader has to propose
 //	waiters.go      results that arrive after the entry of their request
+//	pause.go        holding new transactions back while a node restarts its WAL
 //	frozen.go       snapshots
 package sqltx
 
@@ -192,6 +193,7 @@ func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.
 func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.Result, error) {
 	a, err := record.DecodeSQLAdvance(rec)
 	s.queue.withdraw(a.Withdraw)
+	s.Table.notePause(a.Withdraw)
 	for i := 0; i < len(a.Ends) && err == nil; i++ {
 		end := a.Ends[i]
 		if t := s.Table.slowRequest(end.Transaction); t != nil {

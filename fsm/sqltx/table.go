@@ -72,6 +72,7 @@ type Table struct {
 	changed       chan struct{} // see Changed
 	begun         uint64        // number of transactions that the current entry has begun
 	agendaChanged bool          // true if the current entry has changed the Agenda
+	pauses        pauses
 
 	// mu guards the fields below and the contents of the transactions. Only the applying goroutine modifies
 	// them, so that goroutine may read them without mu. The exception is the field transaction.drafts, whose
