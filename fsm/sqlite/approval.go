@@ -59,13 +59,22 @@ func (s *Store) Decline(apply func(Runner)) (reached bool) {
 
 // rerunApproved handles background SQL that has exceeded a cost limit on this node, although the log says
 // that it succeeded on another node. It rolls the SQL back, runs it again in the background without limits,
-// and waits for it to finish.
+// and waits for it to finish. If the SQL has lacked disk space, the WAL returns its space first.
 func (s *Store) rerunApproved() error {
 	exceeded := s.lane
 	s.log.Info("SQL has exceeded a limit here but not on the node that decided, so it runs again without limits",
 		"limit", exceeded.Progress().Excess.Result.Fault.Message)
 	if err := s.RollbackLane(); err != nil {
 		return err
+	}
+	if exceeded.Progress().Excess.LacksRoom() {
+		if exceeded.approved {
+			// Even the reserve was too small. No transaction can end and release its Pin while apply waits here.
+			s.readers.revokePins()
+		}
+		if err := s.emptyWAL(); err != nil {
+			return s.fatal(err)
+		}
 	}
 	s.OpenLane(exceeded.steps, exceeded.slowRequest).approved = true
 	if err := s.StartLane(); err != nil {

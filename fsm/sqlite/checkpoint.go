@@ -52,7 +52,7 @@ type checkpointer struct {
 	lastWake int
 	due      int // the size when the WAL first exceeded restartPages, or 0 until then
 
-	mu sync.Mutex // held during a checkpoint in the background or in a gap
+	mu sync.Mutex // held during a checkpoint in the background, and during restart
 	c  *conn
 }
 

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -27,7 +28,10 @@ type Pin struct {
 // version. The caller owns one reference. Pin must be called by the applying goroutine.
 func (s *Store) Pin() *Pin {
 	q := s.readers
-	if s.replayUntil != 0 || q.pins.Load() >= maxPins {
+	q.mu.Lock()
+	pins := len(q.pins)
+	q.mu.Unlock()
+	if s.replayUntil != 0 || pins >= maxPins {
 		return nil
 	}
 	r := q.internalReader(usePin)
@@ -40,10 +44,12 @@ func (s *Store) Pin() *Pin {
 		s.log.Warn("cannot keep a version of the SQL database for its readers", "error", err)
 		return nil
 	}
-	q.pins.Add(1)
 	p := &Pin{readers: q, reader: make(chan *Reader, 1)}
 	p.reader <- r
 	p.refs.Store(1)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pins[p] = struct{}{}
 	return p
 }
 
@@ -53,6 +59,24 @@ func (s *Store) Pin() *Pin {
 func (s *Store) PinsFillDisk() bool {
 	pages := s.readers.walPages.Load()
 	return pages > maxPinnedPages || pages > restartPages && s.location.space.Check(pinMargin, false) != nil
+}
+
+// revokePins gives up the version of every Pin that no query is using. Later queries of those Pins get ErrOutdated.
+func (q *readers) revokePins() {
+	q.mu.Lock()
+	pins := maps.Clone(q.pins)
+	q.mu.Unlock()
+	for p := range pins {
+		select {
+		case r := <-p.reader:
+			if r.c != nil {
+				r.drop()
+			}
+			q.gaps.leave(r.use)
+			p.reader <- r
+		default:
+		}
+	}
 }
 
 // Retain adds a reference, and returns p. p may be nil.
@@ -67,7 +91,9 @@ func (p *Pin) Retain() *Pin {
 func (p *Pin) Release() {
 	if p != nil && p.refs.Add(-1) == 0 {
 		(<-p.reader).Close()
-		p.readers.pins.Add(-1)
+		p.readers.mu.Lock()
+		defer p.readers.mu.Unlock()
+		delete(p.readers.pins, p)
 	}
 }
 

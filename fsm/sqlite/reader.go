@@ -31,15 +31,15 @@ type readers struct {
 
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
-	pins     atomic.Int64  // number of open Pins
 	// schemaChanges counts the commits that have changed the schema or the statistics of the planner.
 	schemaChanges atomic.Uint64
 
-	mu         sync.Mutex // guards the fields below
-	idle       []*conn    // most recently used last
-	cacheLimit int64      // the memory limit in bytes; see SetCacheLimit
-	lent       int64      // bytes of the page caches of running queries
-	generation int        // incremented when the database is replaced
+	mu         sync.Mutex        // guards the fields below
+	idle       []*conn           // most recently used last
+	pins       map[*Pin]struct{} // the open Pins
+	cacheLimit int64             // the memory limit in bytes; see SetCacheLimit
+	lent       int64             // bytes of the page caches of running queries
+	generation int               // incremented when the database is replaced
 	closed     bool
 }
 
@@ -49,6 +49,7 @@ func newReaders(loc location, limit int) *readers {
 		location:   loc,
 		running:    make(chan struct{}, limit),
 		streams:    make(chan struct{}, maxStreams),
+		pins:       map[*Pin]struct{}{},
 		cacheLimit: maxCacheLimit,
 	}
 }

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -69,14 +70,37 @@ func (s *Store) ShareGap() { s.checkpointer.early.Store(true) }
 
 // useGap makes the next commit restart the WAL, if the readers have left a gap for that. Readers that begin afterwards
 // read only the database file, and do not prevent the restart. The caller must own w, whose transaction must be empty.
-func (k *checkpointer) useGap(w *writer) (err error) {
+func (k *checkpointer) useGap(w *writer) error {
 	if !k.gaps.state().clear || !k.mu.TryLock() {
 		return nil
 	}
 	defer k.mu.Unlock()
+	return k.restart(w, sqlite3.CHECKPOINT_RESTART)
+}
+
+// emptyWAL returns the disk space of the WAL at once, except for the pages that readers still need. It waits for a
+// background checkpoint, but not for readers. The writer's transaction must be empty. An error is fatal.
+func (s *Store) emptyWAL() error {
+	k := s.checkpointer
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return s.w.maintain(func(w *writer) error {
+		// Remove the unused end of the file first, because the checkpoint may need room to enlarge the database.
+		if wal := w.location.path + "-wal"; w.pages > 0 && sizeOnDisk(wal) > w.walBytes() {
+			if err := os.Truncate(wal, w.walBytes()); err != nil {
+				return err
+			}
+		}
+		return k.restart(w, sqlite3.CHECKPOINT_TRUNCATE)
+	})
+}
+
+// restart tries to restart the WAL with a checkpoint on w, and lets the waiting readers go on. It is called with mu
+// held.
+func (k *checkpointer) restart(w *writer, mode sqlite3.CheckpointMode) (err error) {
 	var restarts bool
 	defer func() { k.gaps.finish(restarts) }()
-	if restarts, err = w.checkpoint(sqlite3.CHECKPOINT_RESTART); restarts {
+	if restarts, err = w.checkpoint(mode); restarts {
 		w.pages = 0
 		w.committed(0, false)
 	}

@@ -2,6 +2,7 @@ package sqlite_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (
@@ -207,6 +209,41 @@ func TestWALShrinksUnderLoadOnFullDisk(t *testing.T) {
 		}).Reclaim(t.Context(), true))
 		if size := r.walMiB(); size > 1 {
 			t.Errorf("the WAL has %d MiB", size)
+		}
+	})
+}
+
+// TestWALGivesWayToCommittedStatement commits a statement that fits on the disk only if the WAL returns its space,
+// which a Pin prevents at first.
+func TestWALGivesWayToCommittedStatement(t *testing.T) {
+	walTest(t, func(t *testing.T, r *replica) {
+		r.close()
+		s, err := sqlite.Open(sqlite.Config{Path: r.path, CheckSpace: func(int64, bool) error {
+			if r.walMiB() > 20 {
+				return fault.New(fault.InsufficientStorage, "the disk is full")
+			}
+			return nil
+		}})
+		r.check(err)
+		r.Store, r.Runner = s, s.Runner()
+		r.check(r.Start())
+		r.createBulk("first", 1)
+		pin := r.Pin()
+		defer pin.Release()
+		r.createBulk("second", 18)
+		// The rows exceed the page cache, so the statement writes to the WAL before its commit.
+		insert := sql("INSERT INTO first SELECT zeroblob(1000000) FROM generate_series(1, 78)")
+		l := r.OpenLane([]sqlite.Step{{Op: record.StepExec, Exec: insert, Format: r.format}}, false)
+		r.check(r.StartLane())
+		if r.check(l.Wait(t.Context())); !l.Progress().Excess.LacksRoom() {
+			t.Fatal("the statement fits")
+		}
+		defer time.AfterFunc(10*time.Second, r.StopWaiting).Stop()
+		r.commitLane()
+		r.expectQuery("SELECT count(*) FROM first", "88")
+		_, err = pin.Query(t.Context(), &sqlite.Query{SQLStatement: stmt("SELECT 1")})
+		if !errors.Is(err, sqlite.ErrOutdated) {
+			t.Errorf("a query of the lost version: %v", err)
 		}
 	})
 }

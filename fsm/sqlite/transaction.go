@@ -118,7 +118,7 @@ func (s *Store) BackgroundTime() time.Duration { return time.Duration(s.longLane
 
 // overcomeExcess handles a transaction that is committed in the log, but has exceeded a cost limit on this
 // node. It runs the transaction again without cost limits. If the disk is too full for that, it retries
-// with backoff.
+// with backoff. The Reclaimer cannot work meanwhile, so each attempt returns the space of the WAL itself.
 func (s *Store) overcomeExcess() error {
 	for pause := time.Duration(0); s.lane.Progress().Excess != nil; pause = min(2*pause+time.Second, longestRoomPause) {
 		if pause > 0 && !task.Sleep(s.waiting, pause) {
