@@ -11,7 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
-	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 const (
@@ -218,12 +218,12 @@ func TestWALShrinksUnderLoadOnFullDisk(t *testing.T) {
 func TestWALGivesWayToCommittedStatement(t *testing.T) {
 	walTest(t, func(t *testing.T, r *replica) {
 		r.close()
-		s, err := sqlite.Open(sqlite.Config{Path: r.path, CheckSpace: func(int64, bool) error {
+		s, err := sqlite.Open(sqlite.Config{Path: r.path, Space: space.New(func() uint64 {
 			if r.walMiB() > 20 {
-				return fault.New(fault.InsufficientStorage, "the disk is full")
+				return 0
 			}
-			return nil
-		}})
+			return 1 << 40
+		})})
 		r.check(err)
 		r.Store, r.Runner = s, s.Runner()
 		r.check(r.Start())
