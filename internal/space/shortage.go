@@ -79,7 +79,7 @@ func (a *Account) State() State {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.shortage.refusing || a.Free() < ForDeletes:
+	case a.shortage.refusing || a.Free() < Floor:
 		return Low
 	case a.Available() < workingRoom:
 		return Stopped

@@ -73,6 +73,8 @@ func TestWritesWaitForTheCleaner(t *testing.T) {
 		d.expect(t, Ample, "with the reserve available")
 		d.set(700, 600)
 		d.expect(t, Stopped, "without working room")
+		d.set(90, 0)
+		d.expect(t, Stopped, "between a large snapshot and the removal of its predecessor")
 		time.Sleep(longestStop + time.Second)
 		d.expect(t, Low, "after too long a wait")
 	})
