@@ -18,8 +18,12 @@ type diskPart struct {
 	bytes        int64
 }
 
-// namedParts is how many parts Explain lists.
-const namedParts = 4
+const (
+	// namedParts is how many parts Explain lists.
+	namedParts = 4
+	// minAdvisedBytes is the size below which freeing a part would hardly help.
+	minAdvisedBytes = 32 << 20
+)
 
 // Explain names what takes the most space on the disk, and says how to free it. sqlPath is the file of the SQL
 // database, and vacuumFits says whether deleting vectors can free space. Explain reads all directories of the node.
@@ -48,6 +52,7 @@ func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 	}
 	other := diskPart{name: "other files", advice: "remove other files", bytes: int64(d.total.Load()) - d.Free()}
 	seen := map[uint64]bool{}
+	other.bytes -= allocatedUnder(in(spareFile), seen)
 	for i := range parts {
 		for _, path := range parts[i].paths {
 			parts[i].bytes += allocatedUnder(path, seen)
@@ -60,6 +65,8 @@ func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 	for i, p := range parts[:namedParts] {
 		if i == 0 || p.bytes >= 1<<20 {
 			sizes = append(sizes, fmt.Sprintf("%d MiB for %s", p.bytes>>20, p.name))
+		}
+		if i == 0 || p.bytes >= minAdvisedBytes {
 			advice = append(advice, p.advice)
 		}
 	}
