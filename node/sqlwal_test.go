@@ -19,7 +19,7 @@ func relayReaders(ctx context.Context, next <-chan struct{}, begin func() (end f
 	for {
 		select {
 		case <-next:
-		case <-time.After(readerPatience): // A slow write may be waiting for this reader.
+		case <-time.After(readerPatience):
 		case <-ctx.Done():
 			end()
 			return
@@ -45,7 +45,9 @@ func TestOverlappingReadersLetWALRestart(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, ctx := open(t, func(s *settings) { s.SQL.Open = true }), timeout(t)
+			// The writes run within apply, so that they never wait for the readers.
+			n := open(t, func(s *settings) { s.SQL.Open, s.SQL.RehearsalTime = true, time.Minute })
+			ctx := timeout(t)
 			exec := func(sql string) {
 				x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 				if _, err := n.SQL.Exec(ctx, x, nil); err != nil {
