@@ -158,7 +158,7 @@ func (f *FSM) startChecksum(index uint64) error {
 // has left the stores without their data.
 func (f *FSM) startStores() error {
 	if f.view.Dropped != nil {
-		return errDropped
+		return ErrDropped
 	}
 	if f.started {
 		return nil

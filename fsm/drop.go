@@ -9,9 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// errDropped means that Restore has freed the old data, and has then failed to load the snapshot. Apply and
+// ErrDropped means that Restore has freed the old data, and has then failed to load the snapshot. Apply and
 // Snapshot return it, because they have no data to work on.
-var errDropped = errors.New("the data in memory was dropped for a snapshot that could not be installed")
+var ErrDropped = errors.New("the data in memory was dropped for a snapshot that could not be installed")
 
 // minReturnedBytes is the minimum amount of dropped data for which drop returns the memory to the operating
 // system immediately.

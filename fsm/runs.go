@@ -269,7 +269,7 @@ func (r *runs) receive(from io.Reader, file runFile, b *state.Builder) error {
 		}
 		return nil
 	}
-	if r.space.Check(file.size+space.ForDeletes, true) != nil {
+	if r.space.Check(file.size, true) != nil {
 		return read(from)
 	}
 	return durable.Write(r.path(file), func(w io.Writer) error { return read(io.TeeReader(from, w)) })

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/node/integrity"
@@ -48,4 +51,12 @@ func (f *failure) watch(
 	err = disk.ExplainFull(err)
 	f.cause.Store(&err)
 	f.fatal <- err
+}
+
+// CanReopenAfter reports whether the caller should open the node again after the given error from Fatal, instead of
+// exiting. That is the case if a rebuild has been scheduled, if the node has dropped its data for a snapshot that never
+// arrived, or if it has run out of disk space while it was starting and would do so at every start.
+func (n *Node) CanReopenAfter(err error) bool {
+	starting := n.Staleness() >= NeverUpToDate
+	return errors.Is(err, integrity.ErrDamaged) || errors.Is(err, fsm.ErrDropped) || starting && space.Lacking(err)
 }

@@ -209,6 +209,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		},
 		Disk: replication.Disk{
 			Admit:          b.admit,
+			AwaitRoom:      b.awaitRoom,
 			Urgency:        reserve.UrgencyOf,
 			Space:          b.disk.Account,
 			Waste:          b.store.Waste,
@@ -246,10 +247,14 @@ func (b *builder) admit(urgency write.Urgency) error {
 	if err := contested(n.fsm, n.replica); err != nil {
 		return err
 	}
-	if urgency == write.Growing {
-		n.Reserves.AwaitRoom(n.loops)
-	}
 	return n.Reserves.Admit(urgency)
+}
+
+// awaitRoom is called on the leader before admit.
+func (b *builder) awaitRoom(urgency func() write.Urgency) {
+	if n := b.node.Load(); n != nil {
+		n.Reserves.AwaitRoom(n.loops, urgency)
+	}
 }
 
 // prepareInstall is called before a snapshot is received that may not fit on the disk.
@@ -287,7 +292,7 @@ func (b *builder) info() []byte {
 	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
-		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, Indexing: isIndexing(b.store),
+		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, SQLAwaitsRoom: sql.AwaitsRoom, Indexing: isIndexing(b.store),
 		DiskState: b.disk.State(), DiskNear: b.disk.Near(), DiskFull: b.disk.Free() < space.ForDeletes,
 		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
 	}

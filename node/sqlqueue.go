@@ -30,6 +30,8 @@ const (
 	// background. lanePollTimeout is the base time limit of one poll.
 	lanePoll        = 5 * time.Millisecond
 	lanePollTimeout = 100 * time.Millisecond
+	// maxPauseLag is the number of unapplied entries up to which a node asks the cluster to hold transactions back.
+	maxPauseLag = 32
 )
 
 // sqlQueue connects this node to the queue for the SQL write lock, which package sqltx maintains. It waits
@@ -93,6 +95,10 @@ func (q *sqlQueue) run(ctx context.Context) {
 // SQLite's WAL. A proposal that fails is not repeated, because both the attempt and the pause end by themselves.
 func (q *sqlQueue) announceGaps(ctx context.Context) {
 	q.store.SQL().WatchPinnedGaps(ctx, func() (ended func()) {
+		// A pause cannot help a node that is behind, because the transactions that it has yet to apply have begun.
+		if s := q.replica.Status(); s.CommitIndex > s.AppliedIndex+maxPauseLag || q.replica.Staleness() > 0 {
+			return func() {}
+		}
 		pause, resume := sqltx.NewPause()
 		q.advance(ctx, pause)
 		return func() { q.advance(ctx, resume) }
@@ -133,7 +139,17 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 // goroutines). took is how long that SQL ran on this node. awaitLanes returns an error if the leader or too
 // many voters lack the disk space, because committing the SQL would then stall the cluster.
 func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) *fault.Error {
-	return checkRoom(awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy }))
+	undecided := func(m replication.MemberStatus) bool {
+		i := cluster.DecodeInfo(m.Info)
+		return i.SQLAwaitsRoom && !i.SQLNoRoom
+	}
+	for {
+		last := awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy })
+		// If the outcome depends on a member that is still freeing space, wait until it succeeds or gives up.
+		if refusal := checkRoom(last); refusal == nil || !slices.ContainsFunc(last, undecided) || ctx.Err() != nil {
+			return refusal
+		}
+	}
 }
 
 // checkRoom returns an error if the leader lacks the disk space for the running SQL. It also returns an error if
@@ -146,7 +162,7 @@ func checkRoom(members []replication.MemberStatus) *fault.Error {
 			continue
 		}
 		voters++
-		if cluster.DecodeInfo(m.Info).SQLNoRoom {
+		if i := cluster.DecodeInfo(m.Info); i.SQLNoRoom || i.SQLAwaitsRoom {
 			if m.Role == "leader" {
 				return fault.New(fault.InsufficientStorage,
 					"the statement does not fit on the disk of the leader: use a larger disk for %s", m.ID)
@@ -176,7 +192,8 @@ func awaitMembers(
 	// The time limit of a poll grows with the duration of the work. If the work was short, a distant or
 	// unresponsive member therefore adds little delay.
 	pollTimeout := lanePollTimeout + members.RoundTrip() + took/10
-	ctx, cancel := context.WithTimeout(ctx, 2*took+pollTimeout)
+	// This limit does not cut a poll short, which would make the busy members look unreachable.
+	patience, cancel := context.WithTimeout(ctx, 2*took+pollTimeout)
 	defer cancel()
 	busy := func() bool {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -186,7 +203,7 @@ func awaitMembers(
 			return m.Reachable && isBusy(cluster.DecodeInfo(m.Info))
 		})
 	}
-	for busy() && task.Sleep(ctx, max(lanePoll, took/100)) {
+	for busy() && task.Sleep(patience, max(lanePoll, took/100)) {
 	}
 	return last
 }

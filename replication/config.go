@@ -111,8 +111,11 @@ type Network struct {
 // Disk is the policy for a disk that fills up.
 type Disk struct {
 	// Admit is called on the leader before records are written, with the lowest urgency among those
-	// records. If it returns an error, the records are refused. It may block while space is being freed.
+	// records. If it returns an error, the records are refused.
 	Admit func(write.Urgency) error
+	// AwaitRoom is called before Admit, and may block while space is being freed. Its argument computes the lowest
+	// urgency among the records. AwaitRoom may be nil.
+	AwaitRoom func(urgency func() write.Urgency)
 	// Urgency classifies a record for Admit. The higher its urgency, the less free space a record needs to be
 	// accepted.
 	Urgency func(record []byte) write.Urgency

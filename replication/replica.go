@@ -272,7 +272,7 @@ func (r *Replica) wire(reroute task.Signal) {
 	r.writer = write.New(write.Config{
 		Session: r.identity.Start().Nonce, Raft: r.raft, Leadership: leadership, Machine: r.machine, Port: r.port,
 		Timeout: cfg.Timeouts.Request, Encode: cfg.Machine.EncodeEntry, Admit: cfg.Disk.Admit, Urgency: cfg.Disk.Urgency,
-		Throttle: throttle, Refusal: r.Refusal, Reroute: reroute,
+		AwaitRoom: cfg.Disk.AwaitRoom, Throttle: throttle, Refusal: r.Refusal, Reroute: reroute,
 		LogBytes: cfg.Retention.LogBytes, MemoryLimit: cfg.MemoryLimit,
 		Tasks: r.tasks, Logger: log, Tracer: cfg.Tracer,
 	})

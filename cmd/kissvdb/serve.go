@@ -21,7 +21,6 @@ import (
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node"
-	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // These timeouts let a node stop within 5 s. Of the total stopTimeout, transferring leadership may take
@@ -145,8 +144,8 @@ func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 	}
 }
 
-// serve opens the node and serves the API until ctx ends or an error occurs. restart is true if the node's
-// data is damaged and a restart will repair it, or if the node has run out of disk space while it was starting.
+// serve opens the node and serves the API until ctx ends or an error occurs. restart is true if opening the
+// node again can overcome that error.
 func (c *serveCommand) serve(
 	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keypair.Pair, manager *systemd.Notifier,
 ) (restart bool, err error) {
@@ -182,7 +181,7 @@ func (c *serveCommand) serve(
 		err = fmt.Errorf("the node failed: %w", err)
 		// A failed node must stop responding at once, so do not wait for a leadership transfer.
 		handover = 0
-		restart = errors.Is(err, integrity.ErrDamaged) || space.Lacking(err) && n.Staleness() >= node.NeverUpToDate
+		restart = n.CanReopenAfter(err)
 	case err = <-served:
 	}
 	return restart && ctx.Err() == nil, errors.Join(err, stop(server, n, handover))

@@ -25,11 +25,9 @@ const (
 // running statement before it fills the disk, or when the Lane is closed. Checking between VM instructions
 // would not be enough, because a single instruction can sort or drop gigabytes.
 type diskGuard struct {
-	w *writer
-	// approved is true if the transaction is running again without cost limits, because its commit is
-	// already in the log (see Store.rerunApproved). It is then allowed to use the node's reserve of disk space.
-	approved bool
-	step     *Step // the step that is running
+	w    *writer
+	lane *Lane
+	step *Step // the step that is running
 
 	read, written int // bytes since the last check
 	// walBytes is the size of the WAL at the first check, or 0 before that check. All committed frames lie
@@ -65,16 +63,26 @@ func (g *diskGuard) checkSpace() *fault.Error {
 		g.walBytes = sizeOnDisk(w.location.path + "-wal")
 	}
 	needed := checkedBytes + max(w.c.host.usedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
-	var err error
-	if g.approved || record.FreesSpace(g.step.Exec) {
-		err = w.location.space.Check(needed+logRoom, true)
-	} else {
-		err = w.location.space.MakeRoom(w.ctx, needed, roomPatience)
-	}
-	if f, refused := errors.AsType[*fault.Error](err); refused {
+	if f, refused := errors.AsType[*fault.Error](g.findRoom(needed)); refused {
 		return fault.New(fault.InsufficientStorage, "the statement does not fit: %s", f.Message)
 	}
 	return nil
+}
+
+// findRoom returns an error unless the given bytes fit. A statement that frees space may use the node's reserve, and so
+// may a statement whose commit is in the log. Other statements wait while the node frees space. The commit ends that
+// wait, because the node can take no snapshot while apply waits for the Lane.
+func (g *diskGuard) findRoom(bytes int64) error {
+	disk, uncommitted := g.w.location.space, g.lane.queries
+	if !g.lane.approved && !record.FreesSpace(g.step.Exec) {
+		g.lane.awaitsRoom.Store(true)
+		err := disk.MakeRoom(uncommitted, bytes, roomPatience)
+		g.lane.awaitsRoom.Store(err != nil) // After a refusal, the rollback takes a while to become an Excess.
+		if err == nil || uncommitted.Err() == nil {
+			return err
+		}
+	}
+	return disk.Check(bytes+logRoom, true)
 }
 
 // shrinkWAL truncates the WAL to free the space of a background transaction, which must already have been

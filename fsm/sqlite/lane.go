@@ -60,6 +60,7 @@ type Lane struct {
 	// fileFailed is set after an I/O error, which stops the node at once. Other failures stop the node only
 	// at the entry that ends the transaction, so that every replay of the log stops at the same entry.
 	fileFailed atomic.Bool
+	awaitsRoom atomic.Bool // see Progress.AwaitsRoom
 
 	mu       sync.Mutex // guards the fields below
 	steps    []Step
@@ -148,12 +149,13 @@ func (l *Lane) Outcome(ctx context.Context, step uint64) (o Outcome, err error) 
 
 // Progress describes how far a lane has run its steps.
 type Progress struct {
-	Done      int           // number of steps that have run
-	Busy      bool          // there are steps to run
-	Unchecked bool          // true if foreign keys must be checked with a record.StepCheck before the commit
-	Took      time.Duration // the total running time of the steps so far
-	Excess    *Excess       // nil unless a step has exceeded a cost limit
-	Changed   <-chan struct{}
+	Done       int           // number of steps that have run
+	Busy       bool          // there are steps to run
+	AwaitsRoom bool          // true while a step waits for the node to free disk space
+	Unchecked  bool          // true if foreign keys must be checked with a record.StepCheck before the commit
+	Took       time.Duration // the total running time of the steps so far
+	Excess     *Excess       // nil unless a step has exceeded a cost limit
+	Changed    <-chan struct{}
 }
 
 // Progress returns the current state.
@@ -166,12 +168,13 @@ func (l *Lane) Progress() Progress {
 		last = l.outcomes[n-1]
 	}
 	return Progress{
-		Done:      n,
-		Busy:      n < len(l.steps) && l.err == nil,
-		Unchecked: last.unchecked,
-		Excess:    last.Excess,
-		Took:      l.took,
-		Changed:   l.changed,
+		Done:       n,
+		Busy:       n < len(l.steps) && l.err == nil,
+		AwaitsRoom: n < len(l.steps) && l.awaitsRoom.Load(),
+		Unchecked:  last.unchecked,
+		Excess:     last.Excess,
+		Took:       l.took,
+		Changed:    l.changed,
 	}
 }
 

@@ -51,7 +51,7 @@ func (s *Store) StartLane() error {
 		}
 	}
 	session := &session{w: s.w, approved: s.lane.approved}
-	session.guard = diskGuard{w: s.w, approved: s.lane.approved}
+	session.guard = diskGuard{w: s.w, lane: s.lane}
 	if s.lane.slowRequest {
 		session.shared = s.w.recordBudget(s.lane.steps[0].Format)
 	}

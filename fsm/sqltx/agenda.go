@@ -18,6 +18,8 @@ type Stats struct {
 	Locked  bool // true if a transaction or a slow request holds the write lock
 	Busy    bool // true if statements are running or waiting to run in the background
 	NoRoom  bool // true if the background statements have stopped because the disk is full
+	// AwaitsRoom is true if the background statements are waiting for the node to free disk space.
+	AwaitsRoom bool
 }
 
 // Stats returns the current statistics.
@@ -27,7 +29,7 @@ func (tb *Table) Stats() Stats {
 	stats := Stats{Open: len(tb.open), Waiting: tb.waiting, Bytes: tb.waitingBytes, Locked: tb.holder != nil}
 	if t := tb.holder; t != nil {
 		p := t.lane.Progress()
-		stats.Busy, stats.NoRoom = p.Busy, p.Excess.LacksRoom()
+		stats.Busy, stats.NoRoom, stats.AwaitsRoom = p.Busy, p.Excess.LacksRoom(), p.AwaitsRoom
 		stats.Held = t.tip().bytes
 		stats.Bytes += stats.Held
 		stats.Drafts = len(t.drafts.steps)

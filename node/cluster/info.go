@@ -40,6 +40,8 @@ type Info struct {
 
 	// SQLNoRoom is true if the member has no disk space for the SQL that runs in the background.
 	SQLNoRoom bool `json:"sql_no_room,omitempty"`
+	// SQLAwaitsRoom is true if that SQL is waiting for the member to free disk space.
+	SQLAwaitsRoom bool `json:"sql_awaits_room,omitempty"`
 	// DiskFull is true if the member has no disk space even for writes that free space.
 	DiskFull bool `json:"disk_full,omitempty"`
 	// DiskFree is the free disk space in bytes, or zero if it is unknown.

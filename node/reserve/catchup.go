@@ -2,6 +2,7 @@ package reserve
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -27,13 +28,17 @@ const (
 	stuckTime = 15 * time.Second
 )
 
+var errApplying = errors.New("the SQL database cannot make room while entries are being applied")
+
 // PrepareInstall makes room for a snapshot of the given size from the leader. It returns an error if the snapshot
 // cannot be installed, so that it is not received in vain.
 func (r *Reserves) PrepareInstall(ctx context.Context, bytes int64) error {
+	r.preparing.Store(true)
+	defer r.preparing.Store(false)
 	err := r.makeRoomForSnapshot(ctx, bytes)
-	if err == nil {
+	if err == nil || errors.Is(err, errApplying) {
 		r.refusedAt.Store(0)
-		return nil
+		return err
 	}
 	if !r.refusesSnapshot() {
 		r.cfg.Logger.Warn("low disk: refusing the leader's snapshot", "error", err)
@@ -68,7 +73,7 @@ func (r *Reserves) makeRoomForSnapshot(ctx context.Context, bytes int64) error {
 		return err
 	}
 	if r.cfg.Replica.Applying() {
-		return err // The remaining entries need the database.
+		return errApplying
 	}
 	if err := store.Vacate(); err != nil {
 		return err
@@ -102,7 +107,7 @@ func (r *Reserves) watchProgress(ctx context.Context) {
 		if index := r.cfg.Replica.Status().AppliedIndex; index != applied || !r.lacksRoom() {
 			applied, progressed = index, time.Now()
 		}
-		if time.Since(progressed) < stuckTime || !r.startingOverHelps(ctx) {
+		if time.Since(progressed) < stuckTime || r.preparing.Load() || !r.startingOverHelps(ctx) {
 			continue
 		}
 		err := r.cfg.Disk.ReleaseSpare()
@@ -119,10 +124,10 @@ func (r *Reserves) watchProgress(ctx context.Context) {
 
 // lacksRoom reports whether the disk keeps this node from storing entries, applying them, or receiving a snapshot.
 func (r *Reserves) lacksRoom() bool {
-	if r.cfg.Replica.Installing() {
-		return false
+	if r.cfg.Replica.Applying() {
+		return r.cfg.Store.SQLTransactions().Stats().NoRoom
 	}
-	return r.cfg.Disk.Full() || r.refusesSnapshot() || r.cfg.Store.SQLTransactions().Stats().NoRoom
+	return !r.cfg.Replica.Installing() && (r.cfg.Disk.Full() || r.refusesSnapshot())
 }
 
 // startingOverHelps reports whether this node's own data is what keeps the cluster's data from fitting, and the cluster

@@ -130,11 +130,12 @@ func (c *cleaner) runRound(ctx context.Context) round {
 	return r
 }
 
-// awaitSmallWAL gives reclaimSQL time to truncate SQLite's WAL, which is impossible while a snapshot reads it.
+// awaitSmallWAL gives reclaimSQL time to truncate SQLite's WAL, which is impossible while a snapshot reads it. It is
+// also impossible while a statement waits for the cleaner.
 func (c *cleaner) awaitSmallWAL(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, walPatience)
 	defer cancel()
-	for c.Store.SQL().WALBytes() > smallWAL {
+	for c.Store.SQL().WALBytes() > smallWAL && !c.Store.SQLTransactions().Stats().AwaitsRoom {
 		if !task.Sleep(ctx, space.Poll) {
 			return
 		}
@@ -145,7 +146,10 @@ func (c *cleaner) awaitSmallWAL(ctx context.Context) {
 // by the next snapshot.
 func (c *cleaner) shrinkHistory() bool {
 	events, shortfall := c.Store.Events(), c.Disk.Shortfall()
-	if shortfall <= 0 || events.Shrink(shortfall+space.Warning-space.Cleanup) == 0 {
+	// A vacuum or a snapshot that would not fit anyway is no reason to give up the history. Both may use the reserve.
+	removable := events.Stats().Bytes + c.Store.Waste() + c.Store.SQL().UsedBytes()
+	hopeless := c.Disk.Available() >= space.Cleanup && shortfall > removable+space.Cleanup
+	if shortfall <= 0 || hopeless || events.Shrink(shortfall+space.Warning-space.Cleanup) == 0 {
 		return false
 	}
 	c.Logger.Warn("low disk: removed the oldest events early", "oldest", events.Oldest())

@@ -55,9 +55,10 @@ func (v *voterDisks) update(members []replication.MemberStatus) {
 }
 
 // AwaitRoom is called on the leader before Admit. It delays an entry while this node, or the voters without which there
-// is no majority, are freeing disk space. Other members protect themselves by falling behind.
-func (r *Reserves) AwaitRoom(ctx context.Context) {
-	if !r.cfg.Disk.Near() && !r.voters.near.Load() {
+// is no majority, are freeing disk space. Other members protect themselves by falling behind. An entry that only
+// frees space or ends SQL does not wait.
+func (r *Reserves) AwaitRoom(ctx context.Context, urgency func() write.Urgency) {
+	if !r.cfg.Disk.Near() && !r.voters.near.Load() || urgency() != write.Growing {
 		return
 	}
 	for began := time.Now(); r.refusals.admit(write.Growing) == nil; {

@@ -154,6 +154,7 @@ type Reserves struct {
 	disk      diskReport
 	voters    voterDisks
 	nearLimit task.Signal  // wakes react when a write arrives while a disk may be about to run short
+	preparing atomic.Bool  // true during PrepareInstall
 	refusedAt atomic.Int64 // when a snapshot was last refused for lack of space, in Unix nanoseconds, or 0
 }
 

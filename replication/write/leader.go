@@ -19,6 +19,9 @@ import (
 func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
 	own, forwarded := split(taken)
 	forwarded = w.dropDuplicates(term, forwarded)
+	if w.cfg.AwaitRoom != nil {
+		w.cfg.AwaitRoom(func() Urgency { return min(w.urgency(own...), w.urgency(forwarded...)) })
+	}
 	if refusal := w.cfg.Admit(Growing); refusal != nil {
 		own, forwarded = w.admit(own, refusal), w.admit(forwarded, refusal)
 	}

@@ -41,11 +41,12 @@ type Config struct {
 	// Encode encodes records as a log entry; see machine.StateMachine.EncodeEntry.
 	Encode func(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 
-	Admit    func(Urgency) error         // refuses records on a leader whose disk is nearly full
-	Urgency  func(record []byte) Urgency // classifies a record for Admit
-	Throttle func(bytes int)             // called with the size of each entry; may block to slow writes down
-	Refusal  func() error                // returns an error while this node must not accept writes
-	Reroute  task.Signal                 // must be notified when the leader changes or Refusal starts to fail
+	Admit     func(Urgency) error          // refuses records on a leader whose disk is nearly full
+	AwaitRoom func(urgency func() Urgency) // see replication.Disk.AwaitRoom; may be nil
+	Urgency   func(record []byte) Urgency  // classifies a record for Admit
+	Throttle  func(bytes int)              // called with the size of each entry; may block to slow writes down
+	Refusal   func() error                 // returns an error while this node must not accept writes
+	Reroute   task.Signal                  // must be notified when the leader changes or Refusal starts to fail
 
 	Tasks  *task.Group
 	Logger *slog.Logger
