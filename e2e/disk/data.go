@@ -110,6 +110,23 @@ func (u *unsynced) commitTruncation() {
 	u.size = u.minSize
 }
 
+// cloneFor returns a copy of the undo log for f, which is a copy of the file.
+func (u *unsynced) cloneFor(f *os.File) unsynced {
+	return unsynced{file: f, size: u.size, minSize: u.minSize, old: maps.Clone(u.old), lost: maps.Clone(u.lost)}
+}
+
+// revert rolls the file back to its last sync.
+func (u *unsynced) revert() error {
+	for _, pages := range []map[int64][]byte{u.old, u.lost} {
+		for p, content := range pages {
+			if err := u.restore(p, content, 0); err != nil {
+				return err
+			}
+		}
+	}
+	return u.file.Truncate(u.size)
+}
+
 // cut rewrites the file to a random state that a power cut can leave.
 func (u *unsynced) cut(r *rand.Rand) error {
 	current, err := sizeOf(u.file)

@@ -22,6 +22,8 @@
 //
 // Modes, owners and timestamps are durable immediately. Killing a process loses nothing, not
 // even its writes to memory-mapped files: the kernel writes those back when it exits.
+//
+// Observe captures what a kill or a power cut would leave at each step of a program, without stopping the program.
 package disk
 
 import (
@@ -54,6 +56,9 @@ type Disk struct {
 	journal journal
 	faults  faults
 	wake    chan struct{} // closed to end the slow syncs in progress
+
+	observer func(Step, func() (*Image, error))
+	captured map[uint64]*content // the files that have not changed since an Image was captured
 }
 
 // ErrUnavailable is wrapped by the error that Open returns if this machine cannot mount a FUSE file system.
@@ -77,7 +82,7 @@ func Available() error {
 // Open mounts a disk in the directory dir, which may hold the files of an earlier disk. The
 // files persist in dir/files.
 func Open(dir string) (*Disk, error) {
-	d := &Disk{dir: dir, files: map[uint64]*unsynced{}, wake: make(chan struct{})}
+	d := &Disk{dir: dir, files: map[uint64]*unsynced{}, captured: map[uint64]*content{}, wake: make(chan struct{})}
 	d.journal.trash = filepath.Join(dir, "attic")
 	if err := os.RemoveAll(d.journal.trash); err != nil {
 		return nil, err
@@ -216,6 +221,7 @@ func (d *Disk) Cut(r *rand.Rand) error {
 		return err
 	}
 	d.mu.Lock()
+	clear(d.captured)
 	errs := []error{d.journal.cut(r), d.prune()}
 	inos := make([]uint64, 0, len(d.files))
 	for ino := range d.files {

@@ -88,7 +88,7 @@ func (d *Disk) allocate(n int64) (int64, error) {
 
 // sync implements fsync with the injected faults. It runs the callback commit if the sync succeeds, and the
 // callback fail otherwise.
-func (d *Disk) sync(commit, fail func() error) syscall.Errno {
+func (d *Disk) sync(path string, commit, fail func() error) syscall.Errno {
 	d.mu.Lock()
 	if s := d.faults.stall; s != nil {
 		d.mu.Unlock()
@@ -97,6 +97,7 @@ func (d *Disk) sync(commit, fail func() error) syscall.Errno {
 		}
 		d.mu.Lock()
 	}
+	d.announce("sync", path)
 	if d.faults.fail > 0 {
 		defer d.mu.Unlock()
 		d.faults.fail--

@@ -36,8 +36,10 @@ func (d *Disk) open(path string) (*file, syscall.Errno) {
 // directly.
 func (f *file) PassthroughFd() (int, bool) { return 0, false }
 
-// unsynced returns the undo log of the file, creating it if needed. The caller holds disk.mu.
+// unsynced returns the undo log of the file, creating it if needed. The caller holds disk.mu, and is about to
+// change the file.
 func (f *file) unsynced() (*unsynced, error) {
+	delete(f.disk.captured, f.ino)
 	if u, ok := f.disk.files[f.ino]; ok {
 		return u, nil
 	}

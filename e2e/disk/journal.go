@@ -169,16 +169,16 @@ func (j *journal) commit(wanted func(*dirOp) bool) error {
 
 func all(*dirOp) bool { return true }
 
+// survivingOps decides how many of n operations survive a power cut.
+func survivingOps(r *rand.Rand, n int) int {
+	some := r.IntN(n + 1)
+	return []int{0, n, some, some}[r.IntN(4)]
+}
+
 // cut simulates a power cut: it rolls back a random suffix of the journal, which may be empty
 // or all of it.
 func (j *journal) cut(r *rand.Rand) error {
-	kept := r.IntN(len(j.ops) + 1)
-	switch r.IntN(4) {
-	case 0:
-		kept = 0
-	case 1:
-		kept = len(j.ops)
-	}
+	kept := survivingOps(r, len(j.ops))
 	var errs []error
 	for i, op := range slices.Backward(j.ops) {
 		if i >= kept {

@@ -45,8 +45,9 @@ func (n *node) retryByPath(do func() syscall.Errno) syscall.Errno {
 }
 
 // change runs the callback do, which modifies the named entry of this directory, and records the operation
-// in the journal if it succeeds.
-func (n *node) change(name string, do func(op *dirOp) error) syscall.Errno {
+// in the journal if it succeeds. kind is the value for Step.Op.
+func (n *node) change(kind, name string, do func(op *dirOp) error) syscall.Errno {
+	n.disk.announce(kind, filepath.Join(n.path(), name))
 	at, err := openEntry(n.path(), name)
 	if err != nil {
 		return errno(err)
@@ -63,7 +64,7 @@ func (n *node) change(name string, do func(op *dirOp) error) syscall.Errno {
 func (n *node) Create(
 	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, h fs.FileHandle, _ uint32, _ syscall.Errno) {
-	status := n.addEntry(name, func() syscall.Errno {
+	status := n.addEntry("create", name, func() syscall.Errno {
 		var loopback fs.FileHandle
 		var status syscall.Errno
 		child, loopback, _, status = n.LoopbackNode.Create(ctx, name, flags|syscall.O_EXCL, mode, out)
@@ -79,19 +80,20 @@ func (n *node) Create(
 
 // addEntry is like change, for an operation that creates an entry. A new entry takes one page of free
 // space.
-func (n *node) addEntry(name string, do func() syscall.Errno) syscall.Errno {
+func (n *node) addEntry(kind, name string, do func() syscall.Errno) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
 	if got, err := n.disk.allocate(pageBytes); err != nil || got < pageBytes {
 		return syscall.ENOSPC
 	}
-	return n.change(name, func(op *dirOp) error {
+	return n.change(kind, name, func(op *dirOp) error {
 		if status := do(); status != 0 {
 			return status
 		}
 		st, err := op.entries[0].stat()
 		if st.Nlink == 1 || st.Mode&unix.S_IFMT == unix.S_IFDIR {
 			op.created = st.Ino
+			delete(n.disk.captured, st.Ino) // The inode may have belonged to a removed file.
 		}
 		return err
 	})
@@ -101,7 +103,7 @@ func (n *node) addEntry(name string, do func() syscall.Errno) syscall.Errno {
 func (n *node) Mkdir(
 	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, status syscall.Errno) {
-	status = n.addEntry(name, func() syscall.Errno {
+	status = n.addEntry("create", name, func() syscall.Errno {
 		child, status = n.LoopbackNode.Mkdir(ctx, name, mode, out)
 		return status
 	})
@@ -112,7 +114,7 @@ func (n *node) Mkdir(
 func (n *node) Mknod(
 	ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, status syscall.Errno) {
-	status = n.addEntry(name, func() syscall.Errno {
+	status = n.addEntry("create", name, func() syscall.Errno {
 		child, status = n.LoopbackNode.Mknod(ctx, name, mode, dev, out)
 		return status
 	})
@@ -123,7 +125,7 @@ func (n *node) Mknod(
 func (n *node) Symlink(
 	ctx context.Context, target, name string, out *fuse.EntryOut,
 ) (child *fs.Inode, status syscall.Errno) {
-	status = n.addEntry(name, func() syscall.Errno {
+	status = n.addEntry("create", name, func() syscall.Errno {
 		child, status = n.LoopbackNode.Symlink(ctx, target, name, out)
 		return status
 	})
@@ -134,7 +136,7 @@ func (n *node) Symlink(
 func (n *node) Link(
 	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
 ) (child *fs.Inode, status syscall.Errno) {
-	status = n.addEntry(name, func() syscall.Errno {
+	status = n.addEntry("link", name, func() syscall.Errno {
 		return n.retryByPath(func() syscall.Errno {
 			child, status = n.LoopbackNode.Link(ctx, target, name, out)
 			return status
@@ -154,7 +156,7 @@ func (n *node) Tmpfile(
 func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	return n.change(name, func(op *dirOp) (err error) {
+	return n.change("remove", name, func(op *dirOp) (err error) {
 		if op.trash, err = n.disk.journal.newTrashEntry(); err != nil {
 			return err
 		}
@@ -166,7 +168,7 @@ func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
 func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	return n.change(name, func(op *dirOp) error {
+	return n.change("remove", name, func(op *dirOp) error {
 		if entries, err := os.ReadDir(filepath.Join(n.path(), name)); err != nil || len(entries) > 0 {
 			return syscall.ENOTEMPTY
 		}
@@ -191,7 +193,7 @@ func (n *node) Rename(
 	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	return n.change(name, func(op *dirOp) error {
+	return n.change("rename", name, func(op *dirOp) error {
 		to, err := openEntry(parent.(*node).path(), newName)
 		if err != nil {
 			return err
@@ -273,13 +275,13 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 func (n *node) Fsync(_ context.Context, h fs.FileHandle, _ uint32) syscall.Errno {
 	d := n.disk
 	if f, ok := h.(*file); ok {
-		return d.sync(f.synced, f.failed)
+		return d.sync(n.path(), f.synced, f.failed)
 	}
 	var st unix.Stat_t
 	if err := unix.Lstat(n.path(), &st); err != nil {
 		return errno(err)
 	}
-	return d.sync(func() error {
+	return d.sync(n.path(), func() error {
 		err := d.journal.commit(func(op *dirOp) bool { return op.created == st.Ino || op.modifies(st.Ino) })
 		return errors.Join(err, d.prune())
 	}, func() error { return nil })
