@@ -68,6 +68,7 @@ var floorPlan = map[string][]string{
 	"e2e/compose":        {"api/client"},
 	"e2e/compose/tamper": {},
 	"e2e/corpus":         {},
+	"e2e/crash":          {},
 	"e2e/crowd":          {"e2e/backlog"},
 	"e2e/disk":           {},
 	"e2e/large":          {"api/client", "e2e", "fsm/vector/kernel", "internal/durable"},
@@ -231,6 +232,10 @@ var testImports = map[string][]string{
 	},
 	"e2e/application": {"api/client", "e2e"},
 	"e2e/clients":     {"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node"},
+	"e2e/crash": {
+		"e2e/disk", "e2e/simnet", "fsm", "fsm/event", "fsm/record", "fsm/state", "internal/space", "node",
+		"node/nodetest", "replication",
+	},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
