@@ -28,6 +28,11 @@ func chaos(faults string) check {
 	return check{pkg: "e2e/chaos", args: "--seed 1 --duration 20s --progress 30s --faults " + faults}
 }
 
+const crashTests = "e2e/crash"
+
+// crashes returns a check that crashes a node at a sample of the steps of the named test.
+func crashes(name string) check { return check{pkg: crashTests, name: name, args: "-every 10 -seed 1"} }
+
 // simulation is a run in simulated time, with all faults.
 var simulation = check{pkg: "e2e/chaos", args: "--simulate --seed 1 --duration 10m"}
 

@@ -545,6 +545,22 @@ var mutations = []mutation{
 		by:     test("e2e", "TestLowDisk"), says: "delete through",
 	},
 	{
+		name:   "unsynced-install",
+		breaks: "a received snapshot is durable before the data that it replaces is removed",
+		file:   "replication/storage/snapshotsink.go",
+		old:    "err = k.file.Sync()\n",
+		new:    "\n",
+		by:     crashes("TestInstall"), says: "found its data damaged",
+	},
+	{
+		name:   "no-masks",
+		breaks: "a deleted key does not return from a file that a snapshot had no room to rewrite",
+		file:   "fsm/runupdate.go",
+		old:    "return markRun\n",
+		new:    "return keepRun\n",
+		by:     crashes("TestSnapshots"), says: "does not start|is wrong",
+	},
+	{
 		name:   "full-for-leaders",
 		breaks: "nodes on full disks serve reads after a restart",
 		file:   "replication/consensus/transport.go",

@@ -96,6 +96,9 @@ func withTempDir(f func(dir string) error) error {
 // returned mutation, the chaos simulation replaces the check that normally has to detect the bug.
 func simulated(all []mutation) (picked []mutation) {
 	for _, m := range all {
+		if m.by.pkg == crashTests {
+			continue // In the simulation, a power failure affects only the log.
+		}
 		if m.module != "" || strings.HasPrefix(m.file, "replication/") {
 			m.by, m.says = simulation, "FAIL"
 			picked = append(picked, m)
