@@ -20,12 +20,22 @@ import (
 type machine struct {
 	links     *links
 	freeSpace atomic.Uint64
+	// tightUntil is the time in Unix nanoseconds until which no more than tightSpace is free.
+	tightUntil atomic.Int64
 	// exhausted makes the peer listener fail as if the process had run out of file descriptors.
 	exhausted atomic.Bool
 	cache     pageCache
 	traps     traps
 	// booted is the machine's boot time. It changes only while the node is down.
 	booted time.Time
+}
+
+// free returns the free disk space.
+func (m *machine) free() uint64 {
+	if time.Now().UnixNano() < m.tightUntil.Load() {
+		return min(m.freeSpace.Load(), tightSpace)
+	}
+	return m.freeSpace.Load()
 }
 
 // peerListener is the listener of a machine's peer port.

@@ -116,9 +116,10 @@ type environment struct {
 }
 
 // These are amounts of free disk space. With lowSpace, a node refuses new writes at once, but finishes the
-// writes in progress and accepts deletes.
+// writes in progress and accepts deletes. With tightSpace, it accepts all writes, but keeps cleaning up.
 const (
 	ampleSpace = 10 << 30
+	tightSpace = 300 << 20
 	lowSpace   = 160 << 20
 )
 

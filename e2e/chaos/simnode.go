@@ -93,7 +93,7 @@ func (s *simulator) provision(c nodeConfig) *machine {
 func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance, error) {
 	m := s.provision(c)
 	n := &simNode{simulator: s, machine: m, config: c, log: log, host: s.network.NewHost(), done: make(chan struct{})}
-	server, err := newServer(c, n, m.freeSpace.Load)
+	server, err := newServer(c, n, m.free)
 	if err != nil {
 		return nil, err
 	}

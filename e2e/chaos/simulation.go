@@ -66,6 +66,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		return p, err
 	}
 	if len(names) > 0 {
+		p.adaptToTightDisks()
 		return p, p.chooseCluster(r, p.Faults)
 	}
 	if err := p.chooseCluster(r, nil); err != nil {
@@ -84,7 +85,15 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 			return r.IntN(odds) > 0 || f.name == "restore" && p.Tuning.BackupInterval == 0
 		})
 	}
+	p.adaptToTightDisks()
 	return p, nil
+}
+
+// adaptToTightDisks makes snapshots store even a few keys in run files, if a fault will make the nodes compact them.
+func (p *plan) adaptToTightDisks() {
+	if slices.ContainsFunc(p.Faults, func(f fault) bool { return f.name == "tight" }) {
+		p.Tuning.ManyKeys = 1
+	}
 }
 
 // spread chooses the latency and the bandwidth between the nodes, and adapts the settings in p to them.

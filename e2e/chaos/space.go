@@ -3,10 +3,38 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
+
+// tightenDisks leaves tightSpace on the disk of p, or on all disks. Those nodes keep only one snapshot, and compact its
+// files one by one. The shortage outlasts the call, so that the following faults hit the same nodes.
+func (s *simulator) tightenDisks(c *cluster, p *member, r *rand.Rand) error {
+	until := time.Now().Add(between(r, 5*time.Second, 40*time.Second))
+	for _, one := range choose(r, []*member{p}, c.nodes) {
+		s.machine(one.config.ID).tightUntil.Store(until.UnixNano())
+	}
+	linger(r)
+	return nil
+}
+
+// installOnLowDisk keeps p down until it probably needs a snapshot, and starts it with so little space that it deletes
+// its SQL database and its older snapshots for the install. It then kills p, which may not have caught up yet.
+func installOnLowDisk(_ *cluster, p *member, r *rand.Rand) error {
+	defer p.configure(func(o *environment) { o.FreeSpace = ampleSpace })
+	err := restartAfter(p, r, p.kill, func() error {
+		time.Sleep(between(r, time.Second, 4*time.Second))
+		p.configure(func(o *environment) { o.FreeSpace = lowSpace })
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	time.Sleep(between(r, 0, 6*time.Second))
+	return restartAfter(p, r, p.kill, nothing)
+}
 
 // churnTables creates and drops tables until ctx ends, so that the nodes move database pages and shrink
 // their SQL files while faults are injected. The statements are not recorded in the history, because their

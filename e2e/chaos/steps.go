@@ -130,6 +130,8 @@ func (s *simulator) faults() []fault {
 		// disks of nodes that run as real processes.
 		{name: "vacuum", inject: vacuumOffline},
 		{name: "io-error", inject: s.failStep},
+		{name: "tight", inject: s.tightenDisks},
+		{name: "low-install", inject: installOnLowDisk},
 		{name: "no-links", benign: true, inject: s.failLinks},
 		{name: "no-files", benign: true, inject: s.exhaustFiles},
 		{name: "slow-step", benign: true, inject: s.slowStep},
