@@ -90,7 +90,10 @@ func (s setup) start(t *testing.T, network *simnet.Network, id, dir string, free
 	if err != nil {
 		t.Fatalf("%s does not start: %v", id, err)
 	}
-	t.Cleanup(func() { m.stop(t) })
+	t.Cleanup(func() {
+		m.stop(t)
+		m.Node, m.store = nil, nil // The parent test keeps this function, and would keep the memory of every node.
+	})
 	return m
 }
 
