@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -251,4 +252,78 @@ func TestDiskFitsUpgrade(t *testing.T) {
 	c.phase("write", write)
 	c.phase("back up", c.checkBackup)
 	c.phase("write again", write)
+}
+
+// TestDiskFitsLargeUpdate checks that the files which a node can do without give way to a statement that rewrites most
+// of a table.
+func TestDiskFitsLargeUpdate(t *testing.T) {
+	const data = 500
+	c, rows := newTmpfsCluster(t, 1, recommendedDisk(data)), bulkRows("data")
+	c.start()
+	c.load(rows, data)
+	update := bulkSQL("UPDATE data SET b = randomblob(16300) WHERE id % 5 < 3")
+	update.header = http.Header{"Kiss-Statement-Timeout": {"60000"}}
+	for range 3 {
+		c.phase("update", func() { c.write(update) })
+		c.phase("overwrite", func() { c.overwrite(rows, rows.count/8) })
+	}
+	c.phase("back up", c.checkBackup)
+}
+
+// TestDiskTooFullToStart checks that a node that has no room to restore its SQL database waits for that room.
+func TestDiskTooFullToStart(t *testing.T) {
+	const size = 700
+	c, rows := newTmpfsCluster(t, 1, size), bulkRows("data")
+	p := c.nodes[0]
+	c.start()
+	c.load(rows, 60)
+	c.backUp(p, nil)
+	const count = "SELECT count(*) FROM data"
+	want := p.query(t, count, 0)
+	p.stop()
+	if err := os.Remove(filepath.Join(p.Dir, "sqlite", "rustkiss.db")); err != nil {
+		t.Fatal(err)
+	}
+	p.resizeDisk(p.diskUsed() + 2)
+	c.launch(p)
+	c.within(c.patience, "a failed start", func() error {
+		if !p.log.contains("restarting the node") {
+			return errNotYet
+		}
+		return nil
+	})
+	p.resizeDisk(size)
+	c.awaitEqual()
+	if got := p.query(t, count, 0); got != want {
+		t.Errorf("the table has %s, want %s", got, want)
+	}
+}
+
+// TestDiskSnapshotsServeLastRelease checks that release 0.5.0 can install the snapshots of a node that is short of
+// space, and can take that node's directory back. It also needs -release.
+func TestDiskSnapshotsServeLastRelease(t *testing.T) {
+	c, values, rows := newTmpfsCluster(t, 3, 2000), bulkKeys("data"), bulkRows("data")
+	before := buildCommit(t, "3d27cda")
+	old := c.nodes[2]
+	old.args[0] = before.program()
+	c.nodes[0].resizeDisk(640)
+	c.nodes[1].resizeDisk(640)
+	c.start()
+	c.awaitEqual()
+	c.kill(old)
+	c.load(values, 80)
+	c.load(rows, 40)
+	c.overwrite(values, values.count)
+	c.turnLogOver()
+	c.overwrite(rows, rows.count/100)
+	c.launch(old)
+	c.awaitEqual()
+	if runs, _ := filepath.Glob(filepath.Join(old.Dir, "state", "*.run")); len(runs) < 2 {
+		t.Errorf("%s has not received an incremental snapshot: it has the runs %v", old.ID, runs)
+	}
+	c.replace(c.nodes[0], before)
+	c.awaitEqual()
+	if c.gauges[c.nodes[0]].rebuilt.Load() {
+		t.Error("the last release has refused the directory")
+	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
@@ -180,11 +181,11 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 }
 
 // run serves until ctx is done or the node fails. Canceling the second context cuts the graceful shutdown
-// short. Like `kissvdb serve`, run restarts the node if the node's data is damaged.
+// short. Like `kissvdb serve`, run restarts the node if the node's data is damaged or was dropped.
 func (s *server) run(ctx, abort context.Context) error {
 	for ctx.Err() == nil {
 		err := s.serve(ctx, abort)
-		if !errors.Is(err, integrity.ErrDamaged) {
+		if !errors.Is(err, integrity.ErrDamaged) && !errors.Is(err, fsm.ErrDropped) {
 			return err
 		}
 	}
