@@ -373,10 +373,11 @@ func (t *transcript) String() string {
 	return t.text.String()
 }
 
-// outline returns what a page and its translation must have in common: the code blocks,
-// and the sequence of headings, table rows and list items.
+// outline returns what a page and its translation must have in common: the code blocks, the links to
+// other pages, and the sequence of headings, table rows and list items.
 func outline(text string) (lines []string) {
 	lines = fenced.FindAllString(text, -1)
+	lines = append(lines, link.FindAllString(strings.ReplaceAll(text, ".es.md", ".md"), -1)...)
 	for line := range strings.Lines(fenced.ReplaceAllString(text, "")) {
 		if mark := regexp.MustCompile(`^(#+ |\| |- |\d\. |    .*)`).FindString(line); mark != "" {
 			lines = append(lines, mark)
@@ -400,14 +401,18 @@ var (
 	link     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading  = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```$")
+	anchorID = regexp.MustCompile(`<a id="([^"]+)">`)
 	notInURL = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// anchors returns the anchors that GitHub generates for the headings of a page.
+// anchors returns the anchors that GitHub generates for the headings of a page, and its explicit anchors.
 func anchors(text string) map[string]bool {
 	all := map[string]bool{"": true}
 	for _, h := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
 		all[strings.ReplaceAll(notInURL.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-")] = true
+	}
+	for _, id := range anchorID.FindAllStringSubmatch(text, -1) {
+		all[id[1]] = true
 	}
 	return all
 }

@@ -59,7 +59,7 @@ func TestSearchManual(t *testing.T) {
 		for _, hit := range found.Hits {
 			t.Logf("%.2f %s", hit.Score, hit.ID)
 		}
-		if want := "docs/PRODUCTION.md#Replace a lost machine"; len(found.Hits) == 0 || found.Hits[0].ID != want {
+		if want := "docs/EMERGENCIES.md#Replace a lost machine"; len(found.Hits) == 0 || found.Hits[0].ID != want {
 			t.Errorf("in %v with the language %q, the first hit is not %s", search.In, search.Language, want)
 		}
 	}

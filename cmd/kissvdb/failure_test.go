@@ -170,7 +170,7 @@ func (c *failingCluster) poison(t *testing.T) map[string]uint64 {
 	return acknowledged
 }
 
-// TestAllNodesStopAtOneEntry checks that the recovery procedure in docs/PRODUCTION.md for a log entry that
+// TestAllNodesStopAtOneEntry checks that the recovery procedure in docs/EMERGENCIES.md for a log entry that
 // no node can apply yields a working cluster with all acknowledged writes.
 func TestAllNodesStopAtOneEntry(t *testing.T) {
 	for _, how := range []string{"error", "panic"} {

@@ -36,7 +36,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has lost its majority and cannot write"
           description: Start the missing nodes with their data directories, and repair the network between them.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#lost-majority
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#lost-majority
       - alert: KissVDBNoLeader
         expr: max by (job) (kissvdb_leader_known) == 0
         for: 1m
@@ -44,7 +44,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader and cannot write"
           description: Run kissvdb status. It says what keeps the nodes from electing a leader.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#lost-majority
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#lost-majority
       - alert: KissVDBNoSpace
         expr: |
           kissvdb_disk_free_bytes < kissvdb_disk_reserve_bytes
@@ -53,7 +53,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no space for more data"
           description: Delete data, or give the node a larger disk or more memory. Reads and deletes still work.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#full-disk-or-memory
       - alert: KissVDBDataDiffers
         expr: max by (job) (kissvdb_data_differs) == 1
         labels: {severity: critical}
@@ -67,7 +67,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has halted, because its data differs at offset {{ $value | printf "%.0f" }}'
           description: The node keeps its data and serves only backups. Back up each node before you choose which data to keep.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#a-node-has-halted
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#a-node-has-halted
       - alert: KissVDBRequestsFail
         expr: |
           sum by (job, instance) (rate(kissvdb_http_requests_total{route=~"/v1/.*", code=~"5.."}[5m]))
@@ -84,7 +84,7 @@ groups:
         annotations:
           summary: Clients of {{ $labels.instance }} have missed events
           description: The clients were disconnected for longer than the node's stream history covers. Raise WAL_RETENTION_SEGMENTS on all nodes.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#stream-history
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/SIZING.md#stream-history
 
       # The next failure would affect clients.
       - alert: KissVDBMemberDown
@@ -94,7 +94,7 @@ groups:
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.job }} does not answer the other nodes"
           description: Start the node with its data directory. If the machine is lost, replace it.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#replace-a-lost-machine
       - alert: KissVDBVoteMissing
         expr: max by (job) (kissvdb_warning{check="voters"}) == 1
         for: 5m
@@ -102,7 +102,7 @@ groups:
         annotations:
           summary: A node of {{ $labels.job }} is a non-voter, although nobody demoted it
           description: Run kissvdb status. It names the node, and says what to do. Do not stop other nodes until that node is a voter again.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#replace-a-lost-machine
       - alert: KissVDBMemberLags
         expr: |
           max by (job, member) (kissvdb_member_applied_offset)
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.job }} is more than a minute behind"
           description: Check the node's disk, CPU and network. A lag is normal while a node copies a snapshot.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#disk-and-memory
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/SIZING.md#disk-and-memory
       - alert: KissVDBElections
         expr: max by (job) (changes(kissvdb_raft_term[15m])) > 3
         labels: {severity: warning}
@@ -154,7 +154,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is almost full, or will be within a day
           description: Delete data or enlarge the disk. Writes fail once it is full.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#full-disk-or-memory
       - alert: KissVDBMemoryLow
         expr: kissvdb_memory_live_bytes > 0.6 * (kissvdb_memory_limit_bytes > 0)
         for: 10m
@@ -162,7 +162,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses most of its memory"
           description: Run `kissvdb status --memory` to see what uses the memory. Delete data, or give all nodes more memory. Writes fail when data takes 70 %.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#full-disk-or-memory
       - alert: KissVDBOverloaded
         expr: |
           sum by (job, instance, queue) (
@@ -191,7 +191,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write snapshots"
           description: The node's log gives the reason. Without snapshots the Raft log grows, and starts take longer.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#disk-and-memory
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/SIZING.md#disk-and-memory
       - alert: KissVDBCertificateExpires
         expr: kissvdb_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600
         labels: {severity: warning}
@@ -206,7 +206,7 @@ groups:
         annotations:
           summary: The clock of {{ $labels.instance }} differs from the clocks of most other nodes by {{ $value | humanizeDuration }}
           description: Synchronize the clock with NTP.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#clocks
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#clocks
       - alert: KissVDBExpiryLate
         expr: min by (job) (kissvdb_store_time_behind_seconds) > 60
         for: 30m
@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: Keys of {{ $labels.job }} expire {{ $value | humanizeDuration }} late
           description: If the clocks of all machines are right, stop all nodes and delete the file CLOCK in their data directories.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#clocks
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#clocks
       - alert: KissVDBFewFilesLeft
         expr: process_open_fds / process_max_fds > 0.75 and on (job, instance) kissvdb_build_info
         for: 5m
@@ -222,4 +222,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is close to its limit of open files"
           description: Raise the node's limit of open files. New clients are refused at the limit.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#open-files
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/SIZING.md#open-files

@@ -1,4 +1,4 @@
-# Makes nodes halt, and runs the commands with which docs/PRODUCTION.md recovers from that.
+# Makes nodes halt, and runs the commands with which docs/EMERGENCIES.md recovers from that.
 
 # manual N runs the Nth block of commands in the manual's section on Compose, in a directory that has only
 # docker-compose.yml. The project's name is in the file .env, where the manual changes it.
@@ -7,7 +7,7 @@ manual() {
   commands=$(awk -v wanted="$1" '
     /^#/ { inside = /Halted nodes under Compose/ }
     inside && /^    / { block += !code; if (block == wanted) print }
-    { code = /^    / }' docs/PRODUCTION.md)
+    { code = /^    / }' docs/EMERGENCIES.md)
   [ -n "$commands" ] || fail "the manual has no block $1"
   commands=${commands//docker compose/${compose[*]}}
   (cd "$work/operator" && env -u COMPOSE_PROJECT_NAME bash -e -c "${commands//kissvdb-restored/kissvdb-try-restored}")

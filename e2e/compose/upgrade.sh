@@ -1,4 +1,4 @@
-# Tests a rolling upgrade from an older release, as docs/PRODUCTION.md describes it.
+# Tests a rolling upgrade from an older release, as docs/UPGRADES.md describes it.
 
 # older prints the revision to upgrade from: its argument, or else the newest tag,
 # or the parent commit if there is no tag.

@@ -1,0 +1,89 @@
+package e2e
+
+import (
+	"path"
+	"strings"
+	"testing"
+)
+
+// releasedLinks lists the places in the manual that released programs, clients, charts and alerts name.
+// Installed copies keep naming them, so never remove an entry. If a section moves, leave its anchor on the
+// old page, beside a link to the section.
+var releasedLinks = []string{
+	"docs/ANSWERS.md",
+	"docs/BACKUP.md#continuous-backup",
+	"docs/CLIENTS.md",
+	"docs/DOCUMENTS.md",
+	"docs/HTTP.md",
+	"docs/HTTP.md#errors",
+	"docs/KUBERNETES.md",
+	"docs/MONITORING.md",
+	"docs/MONITORING.md#health-checks",
+	"docs/MONITORING.md#metrics",
+	"docs/PRODUCTION.md#a-node-has-halted",
+	"docs/PRODUCTION.md#clocks",
+	"docs/PRODUCTION.md#disk-and-memory",
+	"docs/PRODUCTION.md#full-disk-or-memory",
+	"docs/PRODUCTION.md#lost-majority",
+	"docs/PRODUCTION.md#monitoring",
+	"docs/PRODUCTION.md#open-files",
+	"docs/PRODUCTION.md#operating-a-cluster",
+	"docs/PRODUCTION.md#replace-a-lost-machine",
+	"docs/PRODUCTION.md#stream-history",
+	"docs/PYTHON.md",
+	"docs/RECIPES.md",
+	"docs/RELIABILITY.md#damaged-data",
+	"docs/SECURITY.md#certificates-between-nodes",
+	"docs/SETTINGS.md",
+	"docs/SQL.md",
+	"docs/STREAM.md",
+	"docs/VECTORS.md",
+}
+
+// TestManualReleasedLinks checks that each released link leads to its section, or to a link to that section.
+func TestManualReleasedLinks(t *testing.T) {
+	for _, released := range releasedLinks {
+		page, anchor, _ := strings.Cut(released, "#")
+		text := readPage(t, page)
+		if !anchors(text)[anchor] {
+			t.Errorf("a release links to %s, but the page has no such anchor", released)
+		}
+		_, rest, moved := strings.Cut(text, `<a id="`+anchor+`">`)
+		if next := link.FindString(rest); moved && !strings.HasSuffix(next, ".md#"+anchor+")") {
+			t.Errorf("the link after the anchor %s is %q, which does not lead to the moved section", released, next)
+		}
+	}
+}
+
+// linksOf returns the targets of a page's links, relative to the root of the module.
+func linksOf(t *testing.T, page string) map[string]bool {
+	t.Helper()
+	targets := map[string]bool{}
+	for _, l := range link.FindAllStringSubmatch(readPage(t, page), -1) {
+		targets[path.Join(path.Dir(page), l[1])] = true
+	}
+	return targets
+}
+
+// TestManualProcedures checks that the procedures that operators need most are sections of pages to which
+// the README links.
+func TestManualProcedures(t *testing.T) {
+	linked := linksOf(t, "README.md")
+	for _, c := range []struct{ question, procedure string }{
+		{"How do I install three nodes?", "docs/CLUSTER.md#install"},
+		{"How do I add a node?", "docs/CLUSTER.md#add-a-node"},
+		{"How large must the machines be?", "docs/SIZING.md#disk-and-memory"},
+		{"How do I undo an upgrade?", "docs/UPGRADES.md#roll-back-an-upgrade"},
+		{"How do I replace a dead machine?", "docs/EMERGENCIES.md#replace-a-lost-machine"},
+		{"What if two of three nodes are gone?", "docs/EMERGENCIES.md#lost-majority"},
+		{"Why do writes fail with 507?", "docs/EMERGENCIES.md#full-disk-or-memory"},
+		{"What do I do with a halted node?", "docs/EMERGENCIES.md#a-node-has-halted"},
+		{"How do I get a dropped table back?", "docs/BACKUP.md#undo-a-mistake"},
+		{"How do I replace a leaked API key?", "docs/SECURITY.md#replace-a-key"},
+	} {
+		page, anchor, _ := strings.Cut(c.procedure, "#")
+		if !linked[page] || !anchors(readPage(t, page))[anchor] {
+			t.Errorf("%s The README does not lead to %s", c.question, c.procedure)
+		}
+	}
+}
