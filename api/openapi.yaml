@@ -360,6 +360,11 @@ paths:
       description: |
         All items are read at one offset. A key that is invalid, or that the token does not grant, fails the request; `operation` is its
         index from 0. The other methods on this path access the item with the key `batch_get`.
+
+        For compatibility with RustKissVDB, the read-only key `docidx:people:name:Ann` lists the ids of the
+        documents whose top-level field `name` is the string `Ann`. The values of `docidx:` keys are not stored, but computed
+        for each read. A `batch_get` or a list whose values would take more than a third of the node's free memory fails with
+        `payload_too_large`; ask for fewer keys at a time.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -786,6 +791,14 @@ paths:
 
         `{"$text": "word other"}` matches documents whose strings contain all of these words, ignoring accents and case. In `"word oth*"`,
         `oth*` matches any word that begins with `oth`.
+
+        A filter may have at most 64 distinct fields, 1,024 conditions and values, and 32 levels of nesting. A `$text` condition
+        may have at most 64 words, or about 1,000 characters in a language that is written without spaces, such as Chinese.
+
+        The work that a filter may do on one item is measured in *steps*, and is limited to 250 million steps plus 32 per byte
+        of the item. `$contains` takes 12 steps for each byte of its array, and `$text` 24 for each byte of its text; most other
+        conditions take a few dozen. For example, a filter can apply 20 `$contains` conditions to an array of 1 MB. If a filter
+        exceeds the limit on any item, the request fails with a 400 error that states the limit.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -830,6 +843,25 @@ paths:
       description: |
         Ranks the documents by BM25, best first, and by id for equal scores. All nodes give the same answer at one offset. The other methods on
         this path access the document with the id `search`.
+
+        A typo is a letter that is added, omitted, replaced, or swapped with its neighbor. One typo is tolerated in words of at
+        least five letters, and two typos in words of at least nine. No typos are tolerated in words that contain digits, are
+        quoted, or follow a minus sign. A search text never causes a syntax error: an unmatched quote, or a minus sign within a
+        word, simply separates words. A text longer than 4 KiB may contain at most 4,096 distinct words. Only the first 32 words
+        of a text are also tried joined or split (as in `ghost busters` and `spiderman` above), and only these words earn the
+        bonus for word order.
+
+        With `prefix`, an unfinished last word may also contain one typo, so `frankinst` finds `Frankenstein`. This applies if
+        the word has at least five letters and no indexed word begins with it.
+
+        | script | what matches |
+        |---|---|
+        | Latin, Greek | Accents are ignored; `ß` equals `ss`, and `ø` equals `o`. |
+        | Cyrillic | Stress marks are ignored and `ё` equals `е`, but `й` is not `и`. |
+        | Arabic, Hebrew | Vowel marks and elongation (tatweel) are ignored. Persian `ی` and `ک` equal Arabic `ي` and `ك`. |
+        | Thai, Indic and others | Vowel and tone marks are significant. |
+        | Chinese, Japanese, Thai, Lao, Khmer, Burmese | Each pair of adjacent characters is a word, so any part of a sentence matches. Katakana equals hiragana. |
+        | digits | The digits of all scripts equal `0` to `9`. |
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -874,6 +906,19 @@ paths:
       description: |
         Selects and changes the documents atomically. They keep their expiry. Unknown parameters and fields are always refused. The other
         methods on this path access the document with the id `update`.
+
+        If no document matches, the list is empty and there
+        is no event. If any selected document cannot be changed, the whole update fails with 409. The code is `wrong_type` if a
+        path leads through a value that is not an object, or if `add` finds a value that is not a number. It is `out_of_range`
+        if a sum overflows 64 bits. `unset` ignores a path that does not exist, but fails if the path leads through an array.
+
+        The search of an update or a delete by filter can fail as follows:
+
+        | error | cause |
+        |---|---|
+        | 503 `overloaded` | Other writes changed the collection faster than the node could examine the changed items again. Retry. |
+        | 400 | A transaction's filters need more than 24 million steps to examine items that the same transaction has inserted, or fields that it has set with `$now`. |
+        | 413 | The ids that the operations of a transaction select exceed 30 MiB. |
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -1525,6 +1570,10 @@ paths:
       description: |
         Returns a page of the points that match the filter, in byte order of their ids. If the response has `next`, send it as `after`
         to get the following page.
+
+        The first `find` on a node indexes the fields of the filter and sorts the ids, which takes four bytes per vector and
+        does not block writes. After that, fetching a page does not scan the whole collection, provided that there is no filter
+        or the filter tests for equality. `count` visits every match, so request it only with the first page.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1577,6 +1626,18 @@ paths:
         `filters` is an object of dotted paths into the metadata and expected values, or operators: `$eq $ne $gt $gte $lt $lte $in $nin
         $exists $contains $elemMatch $text`. `$and`, `$or` and `$not` combine filters. `{"$text": "word other"}` matches metadata whose
         strings contain all of these words, ignoring accents and case.
+
+        **With `text`.** The score is the sum of 1 / (60 + rank) over both rankings (reciprocal rank fusion), and is meaningful
+        only for ordering. Each ranking contributes its best 100 hits, or twice `k` if that is more. Equal text scores have
+        equal rank. `min_score` applies only to the vector ranking. Phrases, excluded words and the option `match` apply only to
+        the text ranking, so the vector ranking can still contribute hits that do not satisfy them. To require or exclude words
+        for all hits, put `$text` in the filter. If the text contains no words, only the vector is used.
+
+        `text_weight` shifts the balance between the text ranking and the vector ranking. With a weight of w, the scores of the
+        text ranking are multiplied by 2w, and the scores of the vector ranking by 2(1 - w). Raise `text_weight` if the
+        embedding model is weak on your data. With 0, the hits are ordered by the vector alone. With 1, the hits are ordered by
+        the text alone. If fewer than `k` vectors match the text, the nearest vectors fill the remaining places with the score
+        0.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1795,6 +1856,33 @@ paths:
         With a token, the stream contains only what the token may read, and asking for a `collection` or `tables` that it may not read
         causes a 403. When the token expires, the stream sends `event: expired` and ends. If the next token has different permissions, begin
         a live view with a new snapshot instead of resuming it.
+
+        **Views with `limit`.** To apply a group, remove the deleted and the
+        updated documents from your list, and then insert each updated one at its `position`, in the order received.
+
+        - A document that drops out of the first `limit` documents is sent as a deletion with the reason `unmatched`. A document
+          that enters them is sent as an update.
+        - A group may cover several writes, but never a part of a transaction. Writes that do not affect the documents in the
+          view cause no events.
+        - `limit` is at most `MAX_DOC_FIND`. The view has no vectors, cannot sort by `$score`, and takes no `types`, `key_prefix`
+          or `tables`.
+
+        **SQL events:**
+
+        - `key` has the columns of the primary key, or `rowid` if the table has none. Its values have the format of SQL
+          `params`, so you can use them to query the row; for example, a blob is `{"blob":"AQID"}`. Two kinds of key values
+          cannot be passed back this way: infinity, which becomes `null`, and text that is not UTF-8.
+        - An update that changes the key also has `old_key`. An update that changes the rowid, or an `INTEGER PRIMARY KEY`, is
+          listed as a delete and an insert.
+        - `tables` is never truncated. It also names virtual tables, and tables that were altered, dropped or created from a
+          query, although their rows are not listed. A renamed table appears under both names. The internal "shadow" tables in
+          which SQLite stores a virtual table are omitted, as is a table that one request both creates and drops.
+
+        **Rules.** To apply rules to a stream, a node needs the previous value of each changed item. The node keeps these values
+        for the events in its memory (`LIVE_BROADCAST_CAPACITY`), and for events that a connected stream has not read yet. If a
+        resumed stream reaches an update or deletion whose previous value is gone, the node cannot tell whether the bearer could
+        see the item. The stream then gets a `gap` event and skips to the current offset; a live view gets a new snapshot
+        instead.
       parameters:
         - name: Last-Event-ID
           in: header
@@ -1973,6 +2061,9 @@ paths:
         With `Accept: application/x-ndjson`, the answer is not limited: the first line has `columns` and `types`, and each further line is
         a row. If an error occurs, it is the last line, an object with `error`. Within a `transaction`, such an answer is
         limited to 64 MiB.
+
+        An NDJSON query fails with `overloaded` if 4 GiB are written to the database
+        while it runs. The connection is closed if the client reads nothing for two minutes.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -2028,6 +2119,26 @@ paths:
 
         While another transaction or a slow statement holds the write lock, the request waits. Within a `transaction`, a single statement
         may also be `SAVEPOINT`, `RELEASE` or `ROLLBACK TO`, and the pragmas about foreign keys stay in effect until the commit.
+
+        The response has the total numbers of statements and changed rows, and the individual results of the first 1,024
+        statements. An error identifies the statement that failed. A dump may contain virtual tables only of type `fts5`; their
+        index is rebuilt.
+
+        **Limits.** A statement that exceeds a limit fails with `sqlite_error`, and nothing is written. Some limits have their
+        own error codes. Too many writes in a transaction cause `payload_too_large`, and too many savepoints cause
+        `invalid_argument`. Too many transactions, waiting requests or NDJSON queries cause `overloaded`. For a query that
+        returns NDJSON, the limit on work applies to each row separately rather than to the whole query.
+
+        For text functions, full-text search and JSON, the bytes processed count toward the limit on work per request. Within
+        that limit, one `UPDATE` can process a few hundred megabytes, and full-text search can index about 50 MB. Split larger
+        changes into several requests. The full-text commands `optimize`, `rebuild`, `merge` and `integrity-check` have no time
+        limit. Each of them counts as 1/200 of the work limit, so a request can run at most 200.
+
+        **With `Kiss-Statement-Timeout`:**
+
+        - On `begin`, the header sets the time limit of the whole transaction, and lifts the other limits for all its
+          statements. If only individual statements have the header, the transaction's lifetime is extended to cover their
+          timeouts, and these statements never run as drafts.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2083,6 +2194,10 @@ paths:
         Send the id as `transaction` to `/v1/sql/query`, `/v1/sql/exec`, `/v1/sql/commit` and `/v1/sql/rollback`, on any node and with the
         same API key or token. The transaction outlives a failover. It is rolled back `timeout_ms` after its last statement, or five
         minutes after its begin; requests then fail with 409 `transaction_ended`.
+
+        A node keeps up to 256 earlier versions of the database, so that transactions which have not written yet see a stable
+        snapshot. If the version that a transaction needs is gone, its query fails with `SQLITE_BUSY_SNAPSHOT`. A node loses old
+        versions when it restarts, after 4 GiB of later writes, or when keeping them would fill its disk.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2136,6 +2251,36 @@ paths:
         A draft is a statement that a node has answered before replicating it. After the error `drafts_missing`, resend the drafts of the
         transaction in order, each with the body of its original request to `/v1/sql/exec` and the `Kiss-Step` of the original response.
         Then repeat the failed request. A draft that is already in the log is ignored.
+
+        To use drafts in your own client, send one request at a time and follow these steps:
+
+        1. Send `Kiss-Drafts: allow` with the `begin`. The returned transaction id then starts with an extra `0`, which marks a
+           transaction that may have drafts. A commit that uses the marked id without a `Kiss-Step` header fails with 409
+           `drafts_missing`, so that another program cannot commit the transaction without your drafts. Remove this marker from
+           the id when you send your own commit.
+        2. The header `Kiss-Step` identifies the statements that the transaction has run so far. Once a response has this
+           header, send its latest value with each `exec`, `query` and `commit`. An error response may carry `Kiss-Step` too.
+        3. Add `Kiss-Drafts: allow` to the first attempt of each `exec`, and never to a retry.
+        4. Whenever the response to an `exec` has a `Kiss-Step`, save that value and the request body. The response header
+           `Kiss-Drafts` says how many of the most recent statements are not in the log yet, so keep at least that many saved
+           statements. If that header is absent, you can discard all saved statements.
+        5. After 409 `drafts_missing`, send each saved statement to `/v1/sql/redo`, with its `Kiss-Step`. Then repeat the failed
+           request.
+
+        To pass the transaction to another program, stop sending `Kiss-Drafts: allow`, and send your saved statements to
+        `/v1/sql/redo`. Give the other program the id without the marker, followed by a dot and the `Kiss-Step` of the last
+        draft. A request with such an id waits about 2.5 seconds for the drafts to reach the log, and fails with
+        `drafts_missing` if they do not.
+
+        With drafts, a short `immediate` transaction costs only two writes to the log, the begin and the commit, even if the
+        nodes are in different regions. A node accepts drafts only for a short time, counted from the start of the transaction's
+        last write to the log. This *draft window* lasts an eighth of `timeout_ms`, but at most one second. A statement that
+        arrives after the window is written to the log, which is slower. Replicating a write uses up part of the window, so keep
+        `timeout_ms` above ten times the round-trip time between the nodes. A transaction that holds the write lock times out
+        only after it has been idle for `timeout_ms` plus the draft window.
+
+        If the statements in the log do not match the `Kiss-Step` that the client sends, the transaction is rolled back. When
+        disk or memory is nearly full, a draft may succeed and the commit then fail with `insufficient_storage`.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2332,6 +2477,23 @@ paths:
       tags: [libsql]
       operationId: hrana2Pipeline
       summary: Run requests on a stream
+      description: |
+        - Consecutive writes in a batch or script are replicated together in one round trip, as is a `batch()` that contains
+          only writes. Within a transaction, the statements of one pipeline run as drafts: the node runs them
+          immediately, and replicates them together at the end of the pipeline.
+        - A batch that begins a transaction and writes in it takes the write lock at once, so concurrent batches do not conflict.
+        - With a token that only reads, `BEGIN` begins a read-only transaction, and `BEGIN IMMEDIATE` is refused.
+
+        Consecutive writes in a batch are replicated as one group. The whole group fails if one of its writes causes an error
+        that ends the transaction, or causes any error while foreign keys are off. The error is then reported for the first
+        write of the group, even if a later write caused it.
+
+        | subject | limit |
+        |---|---|
+        | response | 32 MiB |
+        | requests in a pipeline, steps in a batch, statements in a sequence | 65,536 |
+        | stored SQL of a stream | 1,024 texts, and 2 MiB unless the same pipeline closes the stream |
+        | time for a whole pipeline | `REQUEST_TIMEOUT_SECS` |
       requestBody:
         required: true
         content:
