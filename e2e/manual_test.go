@@ -21,7 +21,10 @@ import (
 // manualPages returns the paths of all pages, relative to the root of the module.
 func manualPages(t *testing.T) []string {
 	t.Helper()
-	pages := []string{"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "e2e/README.md", "api/client/README.md"}
+	pages := []string{
+		"README.md", "CONTRIBUTING.md", "CHANGELOG.md",
+		"e2e/README.md", "api/client/README.md", "cmd/kissvdb/transfer/README.md",
+	}
 	for _, pattern := range []string{"docs/*.md", "docs/decisions/*.md", "docs/releases/*.md"} {
 		found, err := filepath.Glob(filepath.Join("..", pattern))
 		if err != nil || len(found) == 0 {
