@@ -31,10 +31,10 @@ import (
 
 var withProxies = flag.Bool("proxies", false, "also test behind the proxies of the manual, and in browsers; proxies.sh does")
 
-// proxyKinds lists the proxies in docs/PROXIES.md, each with the language tag of its configuration block
+// proxyKinds lists the proxies in docs/PROXIES.md, each with its file in docs/examples/proxies
 // and the command that starts it. The test adds a cache to nginx; Varnish always has one.
 var proxyKinds = []struct {
-	name, language string
+	name, file string
 	// secure is set if the proxy serves HTTPS.
 	secure bool
 	// repeats is the size in bytes up to which the proxy retries a write when a node fails. Zero means that
@@ -42,7 +42,7 @@ var proxyKinds = []struct {
 	repeats int
 	command func(dir, config, address string) []string
 }{
-	{"nginx", "nginx", true, 1_000_000, func(dir, config, _ string) []string {
+	{"nginx", "nginx.conf", true, 1_000_000, func(dir, config, _ string) []string {
 		main := fmt.Sprintf(`daemon off; pid %[1]s/pid; error_log stderr; user root; events {}
 http { access_log off; client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; fastcgi_temp_path %[1]s/f; uwsgi_temp_path %[1]s/u; scgi_temp_path %[1]s/s;
 proxy_cache_path %[1]s/cache keys_zone=all:1m; proxy_cache all; proxy_cache_valid 200 1m;
@@ -53,12 +53,12 @@ include %[3]s; gzip on; include %[2]s; }`, dir, config, packagedFile("nginx", "e
 		}
 		return []string{"nginx", "-p", dir, "-c", path}
 	}},
-	{"haproxy", "haproxy", true, 60_000, func(_, config, _ string) []string { return []string{"haproxy", "-db", "-f", config} }},
-	{"varnish", "vcl", false, 1_000_000, func(dir, config, address string) []string {
+	{"haproxy", "haproxy.cfg", true, 60_000, func(_, config, _ string) []string { return []string{"haproxy", "-db", "-f", config} }},
+	{"varnish", "varnish.vcl", false, 1_000_000, func(dir, config, address string) []string {
 		return []string{"varnishd", "-F", "-n", filepath.Join(dir, "varnish"), "-f", config, "-a", address, "-s", "malloc,64m", "-j", "none",
 			"-p", "vmod_path=" + packagedFile("varnishd", "usr/lib/*/varnish/vmods")}
 	}},
-	{"caddy", "caddyfile", true, 0, func(dir, config, _ string) []string {
+	{"caddy", "Caddyfile", true, 0, func(dir, config, _ string) []string {
 		global := fmt.Sprintf("{\n admin off\n auto_https disable_redirects\n storage file_system %s\n servers {\n protocols h1 h2\n }\n}\nimport %s\n", dir, config)
 		path := filepath.Join(dir, "Caddyfile")
 		if err := os.WriteFile(path, []byte(global), 0o600); err != nil {
@@ -130,7 +130,7 @@ func startProxy(t *testing.T, name string, nodes []string) *Client {
 		dir := t.TempDir()
 		address := ports.Addresses(t, 1)[0]
 		config := filepath.Join(dir, "config")
-		if err := os.WriteFile(config, []byte(manualConfig(t, nodes, kind.language, dir, address)), 0o644); err != nil {
+		if err := os.WriteFile(config, []byte(manualConfig(t, nodes, kind.file, dir, address)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		args := kind.command(dir, config, address)
@@ -171,21 +171,16 @@ func startForTest(t *testing.T, cmd *exec.Cmd) {
 	})
 }
 
-// manualConfig returns the only code block in docs/PROXIES.md with the given language tag, adapted to the
-// addresses and files of this test.
-func manualConfig(t *testing.T, nodes []string, language, dir, address string) string {
+// manualConfig returns a file of docs/examples/proxies, adapted to the addresses and files of this test.
+func manualConfig(t *testing.T, nodes []string, file, dir, address string) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/PROXIES.md")
+	text, err := os.ReadFile(filepath.Join("../docs/examples/proxies", file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := regexp.MustCompile("(?s)\n```"+language+"\n(.*?)\n```\n").FindAllSubmatch(page, -1)
-	if len(blocks) != 1 {
-		t.Fatalf("the manual has %d configurations in %s", len(blocks), language)
-	}
 	cert, both := writeCertificate(t, dir)
 	_, innerPort, _ := strings.Cut(ports.Addresses(t, 1)[0], ":")
-	config := "\n" + string(blocks[0][1]) + "\n"
+	config := "\n" + string(text)
 	replace := []string{"/etc/ssl/kissvdb/cert.pem", cert, "/etc/ssl/kissvdb/key.pem", both, "/etc/haproxy/kissvdb.pem", both,
 		"listen 443", "listen " + address, "bind :443", "bind " + address, "\n:443 {", "\n" + address + " {",
 		"/var/cache/nginx-kissvdb", filepath.Join(dir, "ready"), ":9916", ":" + innerPort}
