@@ -25,7 +25,7 @@ func manualPages(t *testing.T) []string {
 		"README.md", "CONTRIBUTING.md", "CHANGELOG.md",
 		"e2e/README.md", "api/client/README.md", "cmd/kissvdb/transfer/README.md",
 	}
-	for _, pattern := range []string{"docs/*.md", "docs/decisions/*.md", "docs/releases/*.md"} {
+	for _, pattern := range []string{"docs/*.md", "docs/decisions/*.md", "docs/releases/*.md", "docs/examples/*.md"} {
 		found, err := filepath.Glob(filepath.Join("..", pattern))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("%s: %d pages, %v", pattern, len(found), err)
@@ -153,7 +153,7 @@ func portOf(address string) string {
 }
 
 // exampleScript matches a link to a program that the reader copies into the working directory.
-var exampleScript = regexp.MustCompile(`\]\(examples/(\w+\.py)\)`)
+var exampleScript = regexp.MustCompile(`\]\((?:examples/)?(\w+\.py)\)`)
 
 // follow runs the examples of a page.
 func (w *walkthrough) follow(page string) {

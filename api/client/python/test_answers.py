@@ -1,4 +1,4 @@
-"""Tests docs/examples/answers.py with inputs that docs/ANSWERS.md does not show."""
+"""Tests docs/examples/answers.py with inputs that docs/examples/README.md does not show."""
 
 import io
 import os
