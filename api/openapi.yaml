@@ -2139,6 +2139,21 @@ paths:
         - On `begin`, the header sets the time limit of the whole transaction, and lifts the other limits for all its
           statements. If only individual statements have the header, the transaction's lifetime is extended to cover their
           timeouts, and these statements never run as drafts.
+
+        Further limits:
+
+        | subject | limit |
+        |---|---|
+        | pattern of `LIKE` or `GLOB` | 1,000 bytes |
+        | depth of an expression | 1,000 |
+        | terms of a compound `SELECT` | 500 |
+        | names of the returned columns, or of the changed tables | 60 MiB |
+        | statements in a script | 1,048,576 |
+        | concurrent NDJSON queries per node that exceed the usual row limit | 16 |
+        | nested savepoints | 256 |
+        | open transactions | 4,096 |
+        | requests that wait for the write lock | 8,192 and 64 MiB |
+        | temporary tables and indexes of a transaction | 512 MiB |
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
