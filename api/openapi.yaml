@@ -848,7 +848,7 @@ paths:
         least five letters, and two typos in words of at least nine. No typos are tolerated in words that contain digits, are
         quoted, or follow a minus sign. A search text never causes a syntax error: an unmatched quote, or a minus sign within a
         word, simply separates words. A text longer than 4 KiB may contain at most 4,096 distinct words. Only the first 32 words
-        of a text are also tried joined or split (as in `ghost busters` and `spiderman` above), and only these words earn the
+        of a text are also tried joined or split (as in `ghost busters` and `spiderman`), and only these words earn the
         bonus for word order.
 
         With `prefix`, an unfinished last word may also contain one typo, so `frankinst` finds `Frankenstein`. This applies if
@@ -2120,7 +2120,7 @@ paths:
         While another transaction or a slow statement holds the write lock, the request waits. Within a `transaction`, a single statement
         may also be `SAVEPOINT`, `RELEASE` or `ROLLBACK TO`, and the pragmas about foreign keys stay in effect until the commit.
 
-        The response has the total numbers of statements and changed rows, and the individual results of the first 1,024
+        The response to a script has the total numbers of statements and changed rows, and the individual results of the first 1,024
         statements. An error identifies the statement that failed. A dump may contain virtual tables only of type `fts5`; their
         index is rebuilt.
 
@@ -2133,12 +2133,6 @@ paths:
         that limit, one `UPDATE` can process a few hundred megabytes, and full-text search can index about 50 MB. Split larger
         changes into several requests. The full-text commands `optimize`, `rebuild`, `merge` and `integrity-check` have no time
         limit. Each of them counts as 1/200 of the work limit, so a request can run at most 200.
-
-        **With `Kiss-Statement-Timeout`:**
-
-        - On `begin`, the header sets the time limit of the whole transaction, and lifts the other limits for all its
-          statements. If only individual statements have the header, the transaction's lifetime is extended to cover their
-          timeouts, and these statements never run as drafts.
 
         Further limits:
 
@@ -2213,6 +2207,10 @@ paths:
         A node keeps up to 256 earlier versions of the database, so that transactions which have not written yet see a stable
         snapshot. If the version that a transaction needs is gone, its query fails with `SQLITE_BUSY_SNAPSHOT`. A node loses old
         versions when it restarts, after 4 GiB of later writes, or when keeping them would fill its disk.
+
+        Here, `Kiss-Statement-Timeout` sets the time limit of the whole transaction, and lifts the other limits for all its
+        statements. If only individual statements have the header, the transaction's lifetime is extended to cover their
+        timeouts, and these statements never run as drafts.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
