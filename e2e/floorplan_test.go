@@ -227,7 +227,8 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
 		"api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
-		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
+		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/fault", "internal/task", "node/integrity",
+		"node/offline",
 		"replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e"},

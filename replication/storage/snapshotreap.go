@@ -76,7 +76,7 @@ func (s *Snapshots) verify(id string, trusted map[string]SnapshotFile, pace func
 	if err != nil {
 		return err
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }() // The files are only read.
 	for i, f := range r.files {
 		if prefix, ok := trusted[f.ID]; ok && prefix.Size <= f.Size {
 			r.files[i].From, r.files[i].skippedSum = prefix.Size, &prefix.Sum
