@@ -4,6 +4,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -26,15 +27,15 @@ func (s *Store) UsedBytes() int64 { return s.pages.used.Load() * pageSize }
 func (s *Store) WALBytes() int64 { return sizeOnDisk(s.location.path + "-wal") }
 
 // Waste returns how many bytes further thorough snapshots could free. It is safe for concurrent use.
-func (s *Store) Waste() int64 { return s.copy.waste.Load() }
+func (s *Store) Waste() int64 { return s.copy.Waste() }
 
 // Uncopied estimates the fewest bytes with which the next snapshot can update its copy of the database. It is safe
 // for concurrent use.
 func (s *Store) Uncopied() int64 {
 	used := s.UsedBytes()
-	changed := (s.pages.written.Load() + s.copy.owed.Load()) * patchBytes
+	changed := (s.pages.written.Load() + s.copy.OwedPages()) * dbfile.PatchBytes
 	// After a restart, the changed pages are unknown, but the growth is not.
-	return max(min(changed, used), used-s.copy.used.Load())
+	return max(min(changed, used), used-s.copy.Used())
 }
 
 // Debt returns the disk space that the committed data needs beyond its present files, for the next checkpoint and the

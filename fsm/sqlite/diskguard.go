@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -135,4 +136,17 @@ func (s *session) discard() error {
 // LacksRoom reports whether the step has failed because this node's disk is full. e may be nil.
 func (e *Excess) LacksRoom() bool {
 	return e != nil && e.Result.Fault.Code == fault.InsufficientStorage
+}
+
+// filledHoles estimates how many bytes the current transaction will write to holes in the database file,
+// which have no disk space allocated yet. A file on a compressing file system appears to have more holes
+// than it does, so the estimate is capped at the number of bytes that the transaction has added.
+func (w *writer) filledHoles() int64 {
+	info, err := os.Stat(w.location.path)
+	if err != nil {
+		return 0
+	}
+	allocated, _ := durable.Allocated(info)
+	used := w.c.host.usedPages()
+	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
 }

@@ -36,13 +36,13 @@
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	readercache.go, memory.go                    the memory of read connections, and of the writer
 //	frozen.go, restore.go, digest.go             snapshots and checksums
-//	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
 //	gap.go, restart.go                           restarting the WAL although its readers overlap
-//	filekind.go, reclaim.go, freelist.go         returning free space to the file system
-//	freeorder.go, pager.go                       sorting the free list, so that a vacuum is fast
+//	filekind.go, reclaim.go                      returning free space to the file system
+//	pager.go                                     direct access to pages
 //
-// Package syntax reads the text of statements, and sqlmath has the mathematical functions.
+// Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile copies
+// the database file for snapshots, and handles its free list.
 //
 // # What the package assumes about SQLite
 //
@@ -86,8 +86,8 @@
 //     compiled again has a plan for all parameter values (statementcache.go; TestWriteIsPlannedForItsValues).
 //  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
 //     (filehooks.go; TestFileHooks).
-//  13. The WAL, its index and the page checksums have their documented layouts (image.go; TestSnapshotDuringWrites,
-//     TestIncrementalCopy). So has the free list, and the content of its leaves is never used (freelist.go;
+//  13. The WAL, its index and the page checksums have their documented layouts (dbfile/image.go; TestSnapshotDuringWrites,
+//     TestIncrementalCopy). So has the free list, and the content of its leaves is never used (dbfile/freelist.go;
 //     TestPlainFileGetsHoles). Three functions of the pager can be called by name to rewrite that list (pager.go;
 //     TestVacuumSearchesLittle).
 //  14. Damaged pages are reported with other codes and texts than malformed virtual tables (failure.go;

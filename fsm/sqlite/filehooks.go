@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
 // Offsets in sqlite3_vfs and sqlite3_io_methods, which are part of SQLite's interface.
@@ -91,7 +93,7 @@ func wrap[F any](h *host, pointer uint32, wrapper func(F) F) bool {
 
 // noteWrite is called before n bytes at data are written to a file.
 func (h *host) noteWrite(data, n int32) {
-	if n == frameHeader && h.written != nil {
+	if n == dbfile.FrameHeader && h.written != nil {
 		h.written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
 	}
 	if h.beforeWrite != nil {

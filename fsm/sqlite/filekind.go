@@ -15,6 +15,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -51,14 +52,6 @@ func (s *Store) writerIsFree() bool {
 
 // shrinks reports whether the database file uses incremental auto-vacuum.
 func (w *writer) shrinks() bool { return w.c.host.shrinking }
-
-// isPointerMap reports whether page is a pointer map page, which lists the parents of the pages that follow
-// it. In an auto-vacuum file, SQLite skips over a long value by reading pointer maps instead of the value's
-// overflow pages.
-func (h *host) isPointerMap(page uint32) bool {
-	const first, distance = 2, (pageSize-8)/5 + 1
-	return h.shrinking && page%distance == first
-}
 
 // Convert rewrites a plain file as a shrinking (auto-vacuum) file with the same content, and reports
 // whether it has done so. If the copy fails, it logs the reason and keeps the plain file. It is not atomic,
@@ -167,7 +160,7 @@ func writeChecksums(path string) error {
 			return f.Sync()
 		}
 		for page := range slices.Chunk(buf[:n], pageSize) {
-			binary.LittleEndian.PutUint64(page[pageSize-8:], checksum(page))
+			binary.LittleEndian.PutUint64(page[pageSize-8:], dbfile.Checksum(page))
 		}
 		if _, err := f.WriteAt(buf[:n], at); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -38,6 +39,9 @@ const (
 // database file.
 var ErrReplaying = errors.New("sqlite: the database is ahead of the log's replay")
 
+// CopyPolicy says how a snapshot updates the copy of the database.
+type CopyPolicy = dbfile.CopyPolicy
+
 // Frozen is an immutable view of the database after one entry.
 type Frozen struct {
 	// CopyPolicy must be set before Encode.
@@ -45,9 +49,9 @@ type Frozen struct {
 
 	s     *Store
 	at    position
-	view  *Reader     // a read transaction on the frozen state; nil if there is no database
-	image *image      // the pages of the database file; nil unless files will be attached
-	files []chunkFile // the chunk files of the snapshot copy, in order
+	view  *Reader            // a read transaction on the frozen state; nil if there is no database
+	image *dbfile.Image      // the pages of the database file; nil unless files will be attached
+	files []dbfile.ChunkFile // the chunk files of the snapshot copy, in order
 }
 
 // Freeze returns a view of the database without copying it. It must be called between entries,
@@ -68,11 +72,11 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 	if !files || s.location.path == "" {
 		return z, nil
 	}
-	if z.image, err = openImage(s.location.path); err != nil {
+	if z.image, err = dbfile.OpenImage(s.location.path); err != nil {
 		z.view.Close()
 		return nil, s.fatal(err)
 	}
-	z.image.generation = s.copy.markDirty(&s.w.written)
+	s.copy.MarkDirty(z.image, &s.w.written)
 	s.w.written.Clear()
 	clear(s.w.chunks)
 	s.uncopied.Store(0)
@@ -82,11 +86,11 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 
 // SnapshotCost returns an upper bound of the bytes that the next snapshot writes. It is safe
 // for concurrent use.
-func (s *Store) SnapshotCost() int64 { return s.uncopied.Load() * chunkBytes }
+func (s *Store) SnapshotCost() int64 { return s.uncopied.Load() * dbfile.ChunkBytes }
 
 // CopiedSize returns the approximate size of the database at the last snapshot, or 0 for an
 // in-memory database. It is safe for concurrent use.
-func (s *Store) CopiedSize() int64 { return s.copy.size.Load() }
+func (s *Store) CopiedSize() int64 { return s.copy.Size() }
 
 // Release ends the read transaction and closes the files. It must be called once.
 func (z *Frozen) Release() error {
@@ -94,7 +98,7 @@ func (z *Frozen) Release() error {
 		z.view.Close()
 	}
 	if z.image != nil {
-		return z.image.close()
+		return z.image.Close()
 	}
 	return nil
 }
@@ -114,17 +118,17 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 		return z.encodePages(emit)
 	}
 	var err error
-	if z.files, err = z.s.copy.update(z.image, z.CopyPolicy); err != nil {
+	if z.files, err = z.s.copy.Update(z.image, z.CopyPolicy); err != nil {
 		z.s.CheckCorruption(err)
 		return fmt.Errorf("sqlite: copy the database: %w", err)
 	}
-	size := uint64(z.image.pages) * pageSize
+	size := uint64(z.image.Size())
 	if !z.Patch {
 		return emit(record.AppendUint(append(block, sourceAttached), size))
 	}
 	block = record.AppendUint(append(block, sourcePatched), size)
 	for _, f := range z.files {
-		block = record.AppendUint(block, uint64(patchesIn(f.size)))
+		block = record.AppendUint(block, uint64(dbfile.PatchesIn(f.Size)))
 	}
 	return emit(block)
 }
@@ -132,11 +136,11 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 // Attach passes the chunk files that Encode has prepared to attach, in order.
 func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 	for _, file := range z.files {
-		f, err := durable.Open(file.path)
+		f, err := durable.Open(file.Path)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(attach(f, file.size), f.Close()); err != nil {
+		if err := errors.Join(attach(f, file.Size), f.Close()); err != nil {
 			return err
 		}
 	}

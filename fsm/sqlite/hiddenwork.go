@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -201,3 +202,7 @@ func (h *host) spendPage(pager uint32) {
 		h.spend(0)
 	}
 }
+
+// isPointerMap reports whether page is a pointer map. In an auto-vacuum file, SQLite skips over a long value by
+// reading pointer maps instead of the value's overflow pages.
+func (h *host) isPointerMap(page uint32) bool { return h.shrinking && dbfile.IsPointerMap(page) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -172,7 +173,7 @@ func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 	k := r.s.checkpointer
 	return k.request(ctx, func(int) error {
 		r.punched = pages
-		return punchFreePages(k.location.path)
+		return dbfile.PunchFreePages(k.location.path)
 	})
 }
 
@@ -220,11 +221,11 @@ func (r *Reclaimer) makeGap(ctx context.Context) error {
 
 // SnapshotsAreOversized reports whether the file has shrunk so much that the snapshots should be replaced.
 func (r *Reclaimer) SnapshotsAreOversized() bool {
-	return r.size > 0 && r.waited == 0 && r.s.copy.isOversized(r.size)
+	return r.size > 0 && r.waited == 0 && r.s.copy.IsOversized(r.size)
 }
 
 // SnapshotsTrimmed records that only the latest snapshot is left.
-func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.largest.Store(r.s.copy.size.Load()) }
+func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.SnapshotsTrimmed() }
 
 // reclaim does one short piece of the work in p, and reports whether it has made progress. The parameter
 // copied is true if a checkpoint has copied the whole WAL to the database.
@@ -255,7 +256,7 @@ func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error)
 }
 
 // walBytes returns the length of the committed part of the WAL.
-func (w *writer) walBytes() int64 { return walHeader + int64(w.pages)*(frameHeader+pageSize) }
+func (w *writer) walBytes() int64 { return dbfile.WALBytes(w.pages) }
 
 // vacuum removes free pages for about stepTime, and reports whether any are left.
 func (w *writer) vacuum() (more bool, err error) {
@@ -263,8 +264,8 @@ func (w *writer) vacuum() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if w.freeOrder.needsSort(free) {
-		if err := w.c.host.sortFreeList(); err != nil {
+	if w.freeOrder.NeedsSort(free) {
+		if err := dbfile.SortFreeList(w.c.host.withPage); err != nil {
 			return false, err
 		}
 		return true, w.commitChore()
@@ -275,7 +276,7 @@ func (w *writer) vacuum() (more bool, err error) {
 			return false, err
 		}
 	}
-	w.freeOrder.left = max(free-removed, 0)
+	w.freeOrder.Vacuumed(max(free-removed, 0))
 	return removed < free, w.commitChore()
 }
 

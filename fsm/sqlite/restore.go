@@ -12,6 +12,7 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs/mvcc"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -58,7 +59,7 @@ func (x *Restore) addDatabase(r *record.Reader) error {
 	case sourceAttached, sourcePatched:
 		x.attached = true
 		x.size = int64(min(r.Uint("size"), 1<<62))
-		for at := int64(0); source == sourcePatched && at < x.size && !r.Failed(); at += chunkBytes {
+		for at := int64(0); source == sourcePatched && at < x.size && !r.Failed(); at += dbfile.ChunkBytes {
 			x.patches = append(x.patches, int(min(r.Uint("patches"), math.MaxInt32)))
 		}
 	default:
@@ -105,21 +106,21 @@ func (x *Restore) Read(r io.Reader) error {
 	if _, links := r.(durable.Linker); !links || x.local || x.s.location.path == "" {
 		return x.readChunks(r, func(int, int64) error { return nil })
 	}
-	return x.s.copy.adopt(r, x.size, func(link func(int, int64) error) error { return x.readChunks(r, link) })
+	return x.s.copy.Adopt(r, x.size, func(link func(int, int64) error) error { return x.readChunks(r, link) })
 }
 
 // readChunks reads the chunk files. Before each file, it passes the number of the chunk and the size of the file to
 // link.
 func (x *Restore) readChunks(r io.Reader, link func(chunk int, size int64) error) error {
-	buf := make([]byte, min(chunkBytes, x.size))
-	for chunk, left := 0, x.size; left > 0; chunk, left = chunk+1, left-chunkBytes {
-		content, patches := buf[:min(chunkBytes, left)], 0
+	buf := make([]byte, min(dbfile.ChunkBytes, x.size))
+	for chunk, left := 0, x.size; left > 0; chunk, left = chunk+1, left-dbfile.ChunkBytes {
+		content, patches := buf[:min(dbfile.ChunkBytes, left)], 0
 		if chunk < len(x.patches) {
 			patches = x.patches[chunk]
 		}
-		err := link(chunk, int64(len(content))+int64(patches)*patchBytes)
+		err := link(chunk, int64(len(content))+int64(patches)*dbfile.PatchBytes)
 		if err == nil {
-			err = readPatched(r, content, patches)
+			err = dbfile.ReadPatched(r, content, patches)
 		}
 		if err == nil && !x.local {
 			err = x.write(content)
@@ -161,13 +162,6 @@ func (x *Restore) write(b []byte) error {
 		return err
 	}
 	_, err := x.to.Write(b)
-	return err
-}
-
-func truncatedError(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return corrupt("the SQL database ends too early")
-	}
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/space"
 )
 
@@ -18,6 +19,8 @@ import (
 // this package changes the results of statements, for example through a limit. Nodes with
 // different versions may compute different results.
 const Version = "3.54.1-2"
+
+const pageSize = dbfile.PageSize
 
 // FilesPerReader is the approximate number of files that a query keeps open: the database, the
 // WAL, the WAL index and temporary files.
@@ -61,7 +64,7 @@ type Store struct {
 	w            *writer // nil until the database is opened
 	checkpointer *checkpointer
 	readers      *readers
-	copy         *chunkedCopy // the copy for snapshots; unused for an in-memory database
+	copy         *dbfile.Copy // the copy for snapshots; unused for an in-memory database
 	validated    validated
 	lastOutdated uint64
 	corrupted    atomic.Bool  // if true, Close quarantines the file
@@ -108,9 +111,9 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
 	s.waiting, s.stopWaiting = context.WithCancel(context.Background())
 	exists, err := s.location.prepare()
-	s.copy = &chunkedCopy{}
+	s.copy = &dbfile.Copy{}
 	if err == nil && cfg.Path != "" {
-		s.copy, err = openChunkedCopy(s.location.path+copySuffix, cfg.Space)
+		s.copy, err = dbfile.OpenCopy(s.location.path+copySuffix, cfg.Space)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open: %w", err)
@@ -198,7 +201,7 @@ func (s *Store) replaceDatabase(replace func() error) error {
 // disconnect closes all connections of the store.
 func (s *Store) disconnect() error {
 	s.readers.invalidate()
-	s.copy.replaced()
+	s.copy.Replaced()
 	s.pages.used.Store(0)
 	err := s.checkpointer.pause()
 	if s.w != nil {

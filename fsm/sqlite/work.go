@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
 // A single step of SQLite's virtual machine can call a function that processes megabytes, so
@@ -162,16 +164,13 @@ func (h *host) longestRegister(program uint32) (longest int) {
 }
 
 // These offsets lead from the connection to the first page of the database, which stays in memory during a
-// transaction. pageCount and freeCount are offsets within that page.
+// transaction.
 const (
 	dbDatabases  = 16 // sqlite3.aDb
 	databaseTree = 4  // Db.pBt
 	treeShared   = 4  // Btree.pBt
 	sharedPage1  = 12 // BtShared.pPage1
 	pageData     = 56 // MemPage.aData
-
-	pageCount = 28
-	freeCount = 36
 )
 
 // follow starts at the connection struct, and dereferences the pointer at each of the given offsets in
@@ -191,12 +190,7 @@ func (h *host) usedPages() int64 {
 	if at == 0 {
 		return 0 // there is no transaction
 	}
-	page := h.env.Memory.Buf[at:]
-	all, free := binary.BigEndian.Uint32(page[pageCount:]), binary.BigEndian.Uint32(page[freeCount:])
-	if all >= lockPage {
-		all-- // SQLite never uses the lock page.
-	}
-	return int64(all) - int64(free)
+	return dbfile.UsedPages(h.env.Memory.Buf[at:])
 }
 
 // inOutermostStatement reports whether the engine is running a top-level statement, as opposed to a nested

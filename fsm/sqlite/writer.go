@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -45,7 +46,7 @@ type writer struct {
 	uncommitted roaring.Bitmap  // zero-based indexes of the pages written since the last commit
 	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
 	chunks      map[uint32]bool // the snapshot chunks that contain the pages in w.written
-	freeOrder   freeOrder
+	freeOrder   dbfile.FreeOrder
 
 	done      []operation // the successful operations of the current entry so far
 	repeated  int         // the VM steps that this entry has spent on rerunning records after rollbacks
@@ -192,7 +193,7 @@ func (w *writer) commit() error {
 		return err
 	}
 	for pages := w.uncommitted.Iterator(); pages.HasNext(); {
-		w.chunks[pages.Next()/chunkPages] = true
+		w.chunks[pages.Next()/dbfile.ChunkPages] = true
 	}
 	w.large = w.large && w.uncommitted.GetCardinality() >= largePages
 	w.written.Or(&w.uncommitted)

@@ -1,4 +1,4 @@
-package sqlite
+package dbfile
 
 import (
 	"errors"
@@ -19,16 +19,19 @@ import (
 )
 
 const (
-	// chunkBytes is the size of the chunks in which the database is copied, and
-	// chunkPages their number of pages.
-	chunkBytes = 8 << 20
-	chunkPages = chunkBytes / pageSize
+	// ChunkBytes is the size of the chunks in which the database is copied.
+	ChunkBytes = 8 << 20
+	// ChunkPages is the number of pages in a chunk.
+	ChunkPages = ChunkBytes / PageSize
+
+	// bufferBytes is the size of the buffer through which the file of a chunk is read or patched.
+	bufferBytes = 256 << 10
 )
 
-// chunkedCopy is the latest copy of the database, with one file per chunk. The files are only
+// Copy is the latest copy of the database, with one file per chunk. The files are only
 // appended to, and snapshots hold hard links to them, so a snapshot of a large database writes
-// only what has changed.
-type chunkedCopy struct {
+// only what has changed. Its methods are safe for concurrent use.
+type Copy struct {
 	dir     string
 	space   *space.Account
 	size    atomic.Int64 // approximate size of the database
@@ -47,10 +50,10 @@ type chunkedCopy struct {
 	serial     int
 }
 
-// openChunkedCopy opens the copy that an earlier process has left in dir. The first update compares all of
+// OpenCopy opens the copy that an earlier process has left in dir. The first update compares all of
 // its files with the database.
-func openChunkedCopy(dir string, account *space.Account) (*chunkedCopy, error) {
-	c := &chunkedCopy{dir: dir, space: account, sizes: map[int]int64{}}
+func OpenCopy(dir string, account *space.Account) (*Copy, error) {
+	c := &Copy{dir: dir, space: account, sizes: map[int]int64{}}
 	entries, err := durable.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -76,24 +79,39 @@ func openChunkedCopy(dir string, account *space.Account) (*chunkedCopy, error) {
 	return c, c.removeStale()
 }
 
+// Size returns the approximate size of the database at the last update.
+func (c *Copy) Size() int64 { return c.size.Load() }
+
+// Used returns the approximate size of the copy without free pages, including what a running update has claimed.
+func (c *Copy) Used() int64 { return c.used.Load() }
+
+// OwedPages returns the number of dirty pages for which no update has claimed space.
+func (c *Copy) OwedPages() int64 { return c.owed.Load() }
+
+// Waste returns how many bytes further thorough updates could free.
+func (c *Copy) Waste() int64 { return c.waste.Load() }
+
+// SnapshotsTrimmed records that no snapshot holds an earlier copy any longer; see IsOversized.
+func (c *Copy) SnapshotsTrimmed() { c.largest.Store(c.size.Load()) }
+
 // measure derives the sizes of the copy from files that no update has written.
-func (c *chunkedCopy) measure() {
+func (c *Copy) measure() {
 	var used, waste int64
 	for chunk := range c.files {
 		size, allocated := c.stat(chunk)
-		used += min(allocated, chunkBytes)
-		waste += max(size-chunkBytes, 0)
+		used += min(allocated, ChunkBytes)
+		waste += max(size-ChunkBytes, 0)
 	}
 	c.used.Store(used)
 	c.waste.Store(waste)
-	c.size.Store(int64(len(c.files)) * chunkBytes)
+	c.size.Store(int64(len(c.files)) * ChunkBytes)
 	c.largest.Store(c.size.Load())
 }
 
-func (c *chunkedCopy) path(chunk int) string { return filepath.Join(c.dir, c.files[chunk]) }
+func (c *Copy) path(chunk int) string { return filepath.Join(c.dir, c.files[chunk]) }
 
 // stat returns the length and the disk space of a chunk's file. Both are 0 if the file is missing.
-func (c *chunkedCopy) stat(chunk int) (size, allocated int64) {
+func (c *Copy) stat(chunk int) (size, allocated int64) {
 	info, err := os.Stat(c.path(chunk))
 	if c.files[chunk] == "" || err != nil {
 		return 0, 0
@@ -103,36 +121,37 @@ func (c *chunkedCopy) stat(chunk int) (size, allocated int64) {
 }
 
 // resize sets the number of chunks for a database of the given size.
-func (c *chunkedCopy) resize(size int64) {
-	chunks := int((size + chunkBytes - 1) / chunkBytes)
+func (c *Copy) resize(size int64) {
+	chunks := int((size + ChunkBytes - 1) / ChunkBytes)
 	c.files = append(c.files, make([]string, max(0, chunks-len(c.files)))...)[:chunks]
 }
 
 // newName returns an unused file name for the given chunk.
-func (c *chunkedCopy) newName(chunk int) string {
+func (c *Copy) newName(chunk int) string {
 	c.serial++
 	return fmt.Sprintf("%06d-%d", chunk, c.serial)
 }
 
-// markDirty records pages that were written and returns the generation of the database.
-func (c *chunkedCopy) markDirty(pages *roaring.Bitmap) (generation int) {
+// MarkDirty records the pages that were written before the image i was taken. It must be called before i is passed to
+// Update, and before the database can be replaced.
+func (c *Copy) MarkDirty(i *Image, pages *roaring.Bitmap) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dirty.Or(pages)
 	c.owed.Store(int64(c.dirty.GetCardinality()))
-	return c.generation
+	i.generation = c.generation
 }
 
-// chunkFile is the file of a chunk after an update.
-type chunkFile struct {
-	path string
-	size int64
+// ChunkFile is the file of a chunk after an update.
+type ChunkFile struct {
+	Path string
+	Size int64
 }
 
-// update brings the copy up to date with the database image i, and returns the chunk files in order. The files exist
+// Update brings the copy up to date with the database image i, and returns the chunk files in order. The files exist
 // until the next update. An update that does not fit on the disk writes nothing, and an update that fails removes the
 // files that it has created.
-func (c *chunkedCopy) update(i *image, policy CopyPolicy) ([]chunkFile, error) {
+func (c *Copy) Update(i *Image, policy CopyPolicy) ([]ChunkFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
@@ -141,7 +160,7 @@ func (c *chunkedCopy) update(i *image, policy CopyPolicy) ([]chunkFile, error) {
 	if err := i.index(); err != nil {
 		return nil, err
 	}
-	size := int64(i.pages) * pageSize
+	size := int64(i.pages) * PageSize
 	filesBefore, usedBefore := slices.Clone(c.files), c.used.Load()
 	c.resize(size)
 	files, err := c.updateChunks(i, policy)
@@ -164,8 +183,8 @@ func (c *chunkedCopy) update(i *image, policy CopyPolicy) ([]chunkFile, error) {
 }
 
 // updateChunks plans an update, claims its space, and writes the files.
-func (c *chunkedCopy) updateChunks(i *image, policy CopyPolicy) ([]chunkFile, error) {
-	buf := make([]byte, min(chunkBytes, int64(i.pages)*pageSize))
+func (c *Copy) updateChunks(i *Image, policy CopyPolicy) ([]ChunkFile, error) {
+	buf := make([]byte, min(ChunkBytes, int64(i.pages)*PageSize))
 	plans, err := c.plan(i, policy, buf)
 	if err != nil {
 		return nil, err
@@ -182,25 +201,25 @@ func (c *chunkedCopy) updateChunks(i *image, policy CopyPolicy) ([]chunkFile, er
 	defer claim.Release()
 	c.owed.Store(0)
 	c.used.Store(used)
-	files := make([]chunkFile, len(plans))
+	files := make([]ChunkFile, len(plans))
 	for chunk, p := range plans {
 		if c.sizes[chunk], err = c.updateChunk(i, p, buf[:p.length], claim); err != nil {
 			return nil, err
 		}
-		files[chunk] = chunkFile{c.path(chunk), c.sizes[chunk]}
+		files[chunk] = ChunkFile{c.path(chunk), c.sizes[chunk]}
 	}
 	return files, nil
 }
 
-// isOversized reports whether the database has shrunk so much that a retained snapshot might hold a much
+// IsOversized reports whether the database has shrunk so much that a retained snapshot might hold a much
 // larger copy of it. size is the current size of the database.
-func (c *chunkedCopy) isOversized(size int64) bool {
+func (c *Copy) IsOversized(size int64) bool {
 	largest := c.largest.Load()
-	return largest-size >= max(chunkBytes, largest/16)
+	return largest-size >= max(ChunkBytes, largest/16)
 }
 
 // updateChunk carries out p, and returns the size of the chunk's file. buf has the size of the chunk.
-func (c *chunkedCopy) updateChunk(i *image, p *chunkPlan, buf []byte, claim *space.Claim) (size int64, err error) {
+func (c *Copy) updateChunk(i *Image, p *chunkPlan, buf []byte, claim *space.Claim) (size int64, err error) {
 	if !p.rewrite && len(p.pages) == 0 {
 		return p.size, nil
 	}
@@ -217,10 +236,10 @@ func (c *chunkedCopy) updateChunk(i *image, p *chunkPlan, buf []byte, claim *spa
 	return p.length, durable.WriteSparse(c.path(p.chunk), buf)
 }
 
-// adopt makes the chunk files of a snapshot the copy, so that the next snapshot shares them instead of copying the
+// Adopt makes the chunk files of a snapshot the copy, so that the next snapshot shares them instead of copying the
 // restored database again. read must read the snapshot's chunks from r in order, and call link before each of them.
 // A file that cannot be linked leaves the previous file of its chunk in place.
-func (c *chunkedCopy) adopt(r io.Reader, size int64, read func(link func(chunk int, size int64) error) error) error {
+func (c *Copy) Adopt(r io.Reader, size int64, read func(link func(chunk int, size int64) error) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
@@ -230,7 +249,7 @@ func (c *chunkedCopy) adopt(r io.Reader, size int64, read func(link func(chunk i
 	clear(c.sizes)
 	c.dirty.Clear()
 	c.owed.Store(0)
-	c.resize(min(size, int64(len(c.files))*chunkBytes))
+	c.resize(min(size, int64(len(c.files))*ChunkBytes))
 	if err := c.removeStale(); err != nil {
 		return err
 	}
@@ -246,12 +265,15 @@ func (c *chunkedCopy) adopt(r io.Reader, size int64, read func(link func(chunk i
 		if old == "" {
 			return nil
 		}
-		return remove(filepath.Join(c.dir, old))
+		if err := os.Remove(filepath.Join(c.dir, old)); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
 	})
 }
 
-// replaced records that the database was replaced, so that the next update compares every chunk.
-func (c *chunkedCopy) replaced() {
+// Replaced records that the database was replaced, so that the next update compares every chunk.
+func (c *Copy) Replaced() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.generation++
@@ -260,7 +282,7 @@ func (c *chunkedCopy) replaced() {
 
 // removeStale removes files that are no longer part of the copy. Snapshots have their own
 // links to them.
-func (c *chunkedCopy) removeStale() error {
+func (c *Copy) removeStale() error {
 	entries, err := durable.ReadDir(c.dir)
 	if err != nil {
 		return err

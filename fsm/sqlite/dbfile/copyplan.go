@@ -1,4 +1,4 @@
-package sqlite
+package dbfile
 
 import (
 	"bufio"
@@ -35,14 +35,14 @@ type chunkPlan struct {
 	rewrite bool     // if false, the pages are appended as patches
 }
 
-func (p *chunkPlan) firstPage() uint32 { return uint32(p.chunk * chunkPages) }
+func (p *chunkPlan) firstPage() uint32 { return uint32(p.chunk * ChunkPages) }
 
 // cost returns the disk space that carrying out p takes.
 func (p *chunkPlan) cost() int64 {
 	if p.rewrite {
 		return p.used
 	}
-	return int64(len(p.pages)) * patchBytes
+	return int64(len(p.pages)) * PatchBytes
 }
 
 // alternative describes rewriting the chunk instead of patching it.
@@ -56,10 +56,10 @@ func (p *chunkPlan) alternative() space.Rewrite {
 }
 
 // plan decides what an update does with each chunk. buf has room for one chunk.
-func (c *chunkedCopy) plan(i *image, policy CopyPolicy, buf []byte) (plans []*chunkPlan, err error) {
+func (c *Copy) plan(i *Image, policy CopyPolicy, buf []byte) (plans []*chunkPlan, err error) {
 	// After the database has shrunk, patched files would still contain the deleted rows.
 	switch {
-	case !c.isOversized(int64(i.pages) * pageSize):
+	case !c.IsOversized(int64(i.pages) * PageSize):
 	case policy.Effort == space.Unconstrained:
 		policy.Patch = false
 	default:
@@ -79,7 +79,7 @@ func (c *chunkedCopy) plan(i *image, policy CopyPolicy, buf []byte) (plans []*ch
 		c.waste.Store(0)
 		return plans, nil
 	}
-	chosen, waste := c.space.Choose(alternatives, policy.Effort, max(cost-c.owed.Load()*patchBytes, 0))
+	chosen, waste := c.space.Choose(alternatives, policy.Effort, max(cost-c.owed.Load()*PatchBytes, 0))
 	for chunk, p := range plans {
 		p.rewrite = p.rewrite || chosen[chunk]
 	}
@@ -88,16 +88,16 @@ func (c *chunkedCopy) plan(i *image, policy CopyPolicy, buf []byte) (plans []*ch
 }
 
 // planChunk returns the least that policy requires for one chunk.
-func (c *chunkedCopy) planChunk(i *image, chunk int, policy CopyPolicy, buf []byte) (*chunkPlan, error) {
+func (c *Copy) planChunk(i *Image, chunk int, policy CopyPolicy, buf []byte) (*chunkPlan, error) {
 	p := &chunkPlan{chunk: chunk}
 	first := p.firstPage()
-	end := min(first+chunkPages, i.pages)
-	p.length = int64(end-first) * pageSize
-	p.used = p.length - int64(i.free.Rank(end)-i.free.Rank(first))*pageSize
+	end := min(first+ChunkPages, i.pages)
+	p.length = int64(end-first) * PageSize
+	p.used = p.length - int64(i.free.Rank(end)-i.free.Rank(first))*PageSize
 	p.size, p.allocated = c.stat(chunk)
 	known, ample := p.size == c.sizes[chunk], policy.Effort == space.Unconstrained
 	// A file of an earlier process is patched only to save space. Rewriting it also repairs unnoticed damage.
-	patch := policy.Patch && p.length == chunkBytes && p.size >= chunkBytes && (known || !ample)
+	patch := policy.Patch && p.length == ChunkBytes && p.size >= ChunkBytes && (known || !ample)
 	switch {
 	case !patch && p.size != p.length:
 		p.rewrite = true
@@ -112,24 +112,24 @@ func (c *chunkedCopy) planChunk(i *image, chunk int, policy CopyPolicy, buf []by
 		}
 		p.rewrite = !p.compare(c.path(chunk), buf[:p.length], i)
 	}
-	crowded := patchesIn(p.size)+len(p.pages) >= maxPatches && (ample || !policy.ManyPatches)
+	crowded := PatchesIn(p.size)+len(p.pages) >= maxPatches && (ample || !policy.ManyPatches)
 	p.rewrite = p.rewrite || crowded || len(p.pages) > 0 && (!patch || p.cost() >= p.used)
 	return p, nil
 }
 
 // compare finds the pages in which the file at path differs from content, which is the chunk in the image i. It
 // reports whether the file is intact. The content of free pages does not matter.
-func (p *chunkPlan) compare(path string, content []byte, i *image) (intact bool) {
+func (p *chunkPlan) compare(path string, content []byte, i *Image) (intact bool) {
 	f, err := durable.Open(path)
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	r := bufio.NewReaderSize(f, blockBytes)
-	pages := slices.Collect(slices.Chunk(content, pageSize))
+	r := bufio.NewReaderSize(f, bufferBytes)
+	pages := slices.Collect(slices.Chunk(content, PageSize))
 	differs := make([]bool, len(pages))
-	var patch [patchBytes]byte
-	page, patches := patch[4:], patchesIn(p.size)
+	var patch [PatchBytes]byte
+	page, patches := patch[4:], PatchesIn(p.size)
 	for n := range len(pages) + patches {
 		index := uint32(n)
 		if n < len(pages) {
@@ -142,7 +142,7 @@ func (p *chunkPlan) compare(path string, content []byte, i *image) (intact bool)
 			return false
 		}
 		differs[index] = !bytes.Equal(page, pages[index])
-		if differs[index] && checksum(page) != binary.LittleEndian.Uint64(page[pageSize-8:]) {
+		if differs[index] && Checksum(page) != binary.LittleEndian.Uint64(page[PageSize-8:]) {
 			return false
 		}
 	}
@@ -151,6 +151,6 @@ func (p *chunkPlan) compare(path string, content []byte, i *image) (intact bool)
 			p.pages = append(p.pages, index)
 		}
 	}
-	p.size = p.length + int64(patches)*patchBytes
+	p.size = p.length + int64(patches)*PatchBytes
 	return true
 }

@@ -1,12 +1,14 @@
-package sqlite
+package dbfile
 
 import (
 	"bufio"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -19,27 +21,28 @@ import (
 // A later patch replaces earlier patches of the same page. Each snapshot records the length of the file, so
 // appending does not affect older snapshots.
 const (
-	patchBytes = 4 + pageSize
+	// PatchBytes is the size of one patch.
+	PatchBytes = 4 + PageSize
 	// maxPatches limits the number of patches in a chunk file, after which the file is rewritten. With this
 	// value, each changed page causes two page writes on average: its patch, and its share of the eventual
 	// rewrite.
-	maxPatches = chunkPages
+	maxPatches = ChunkPages
 )
 
-// patchesIn returns the number of patches in a file of this size.
-func patchesIn(size int64) int { return int(max(0, size-chunkBytes) / patchBytes) }
+// PatchesIn returns the number of patches in a file of this size.
+func PatchesIn(size int64) int { return int(max(0, size-ChunkBytes) / PatchBytes) }
 
 // appendPatches appends the pages with the given indexes to the file of their chunk. size is the length of the file
 // without the incomplete patch that a crash may have left.
-func appendPatches(path string, size int64, i *image, pages []uint32) error {
+func appendPatches(path string, size int64, i *Image, pages []uint32) error {
 	f, err := durable.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(io.NewOffsetWriter(f, size), min(len(pages)*patchBytes, blockBytes))
-	var patch [patchBytes]byte
+	w := bufio.NewWriterSize(io.NewOffsetWriter(f, size), min(len(pages)*PatchBytes, bufferBytes))
+	var patch [PatchBytes]byte
 	for _, page := range pages {
-		binary.LittleEndian.PutUint32(patch[:], page%chunkPages)
+		binary.LittleEndian.PutUint32(patch[:], page%ChunkPages)
 		if _, err := i.read(patch[4:], page); err != nil {
 			return errors.Join(err, f.Close())
 		}
@@ -48,21 +51,30 @@ func appendPatches(path string, size int64, i *image, pages []uint32) error {
 	return errors.Join(w.Flush(), f.Sync(), f.Close())
 }
 
-// readPatched reads the file of a chunk and applies the given number of patches.
-func readPatched(r io.Reader, chunk []byte, patches int) error {
+// ReadPatched reads the file of a chunk and applies the given number of patches.
+func ReadPatched(r io.Reader, chunk []byte, patches int) error {
 	if _, err := io.ReadFull(r, chunk); err != nil {
 		return truncatedError(err)
 	}
-	var patch [patchBytes]byte
+	var patch [PatchBytes]byte
 	for range patches {
 		if _, err := io.ReadFull(r, patch[:]); err != nil {
 			return truncatedError(err)
 		}
-		at := int64(binary.LittleEndian.Uint32(patch[:])) * pageSize
-		if at+pageSize > int64(len(chunk)) {
+		at := int64(binary.LittleEndian.Uint32(patch[:])) * PageSize
+		if at+PageSize > int64(len(chunk)) {
 			return corrupt("a patched page lies outside its chunk of the SQL database")
 		}
 		copy(chunk[at:], patch[4:])
 	}
 	return nil
 }
+
+func truncatedError(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return corrupt("the SQL database ends too early")
+	}
+	return err
+}
+
+func corrupt(what string) error { return fmt.Errorf("%w: %s", record.ErrCorrupt, what) }

@@ -1,4 +1,4 @@
-package sqlite
+package dbfile
 
 import (
 	"bytes"
@@ -14,44 +14,24 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// image reads the pages of a database file as of one moment, concurrently with writes. The caller must keep a
+// Image reads the pages of a database file as of one moment, concurrently with writes. The caller must keep a
 // read transaction open that began at that moment. That transaction prevents the writer from restarting the
 // WAL. It also restricts checkpoints: in the database file, they can overwrite only the pages that the image
 // reads from the WAL instead.
-type image struct {
+type Image struct {
 	db, wal    *os.File
 	pages      uint32           // number of pages of the database
 	frames     uint32           // the number of valid WAL frames, or 0 if all are checkpointed
 	salt       [8]byte          // the salt in the headers of the valid WAL frames
 	latest     map[uint32]int64 // page number -> offset of its latest version in the WAL
 	free       roaring.Bitmap   // the numbers of the free pages that read as zeros; see readFreeList
-	generation int              // the value of chunkedCopy.generation when the image was taken
+	generation int              // the value of Copy.generation when the image was taken
 }
 
-// The parts of SQLite's file formats that an image needs. The WAL index is in native byte
-// order.
-const (
-	pageSize = 4096
-	lockPage = 1<<30/pageSize + 1
-
-	indexFrames     = 16 // the offset of the frame count in the -shm file
-	indexPages      = 20
-	indexSalt       = 32
-	indexBackfilled = 96 // the offset of the count of checkpointed frames
-	indexBytes      = 100
-
-	walHeader   = 32
-	frameHeader = 24
-	frameSalt   = 8
-
-	headerWrites = 18 // the offset of the write version in page 1, which is 2 in WAL mode and otherwise 1
-	headerReads  = 19
-)
-
-// openImage opens the database at path as it is now. It must be called between two
+// OpenImage opens the database at path as it is now. It must be called between two
 // commits, just after the caller starts its read transaction.
-func openImage(path string) (*image, error) {
-	i := &image{}
+func OpenImage(path string) (*Image, error) {
+	i := &Image{}
 	var err error
 	if i.db, err = durable.Open(path); err != nil {
 		return nil, err
@@ -60,7 +40,7 @@ func openImage(path string) (*image, error) {
 		err = i.readIndex(path + "-shm")
 	}
 	if err != nil {
-		return nil, errors.Join(err, i.close())
+		return nil, errors.Join(err, i.Close())
 	}
 	if i.pages > 0 {
 		return i, nil
@@ -68,13 +48,13 @@ func openImage(path string) (*image, error) {
 	// The WAL is still empty.
 	info, err := i.db.Stat()
 	if err != nil {
-		return nil, errors.Join(err, i.close())
+		return nil, errors.Join(err, i.Close())
 	}
-	i.pages = uint32(info.Size() / pageSize)
+	i.pages = uint32(info.Size() / PageSize)
 	return i, nil
 }
 
-func (i *image) readIndex(path string) error {
+func (i *Image) readIndex(path string) error {
 	f, err := durable.Open(path)
 	if err != nil {
 		return err
@@ -100,7 +80,11 @@ func (i *image) readIndex(path string) error {
 	return f.Close()
 }
 
-func (i *image) close() error {
+// Size returns the size of the database in bytes.
+func (i *Image) Size() int64 { return int64(i.pages) * PageSize }
+
+// Close closes the files of the image.
+func (i *Image) Close() error {
 	var err error
 	for _, f := range []*os.File{i.db, i.wal} {
 		if f != nil {
@@ -111,32 +95,32 @@ func (i *image) close() error {
 }
 
 // index finds the latest version of each page in the WAL, and the free pages.
-func (i *image) index() error {
+func (i *Image) index() error {
 	i.latest = make(map[uint32]int64)
-	var head [frameHeader]byte
+	var head [FrameHeader]byte
 	for n := range int64(i.frames) {
-		at := walHeader + n*(frameHeader+pageSize)
+		at := walHeader + n*(FrameHeader+PageSize)
 		if _, err := i.wal.ReadAt(head[:], at); err != nil {
 			return err
 		}
 		if !bytes.Equal(head[frameSalt:frameSalt+8], i.salt[:]) {
 			return fmt.Errorf("frame %d of the WAL has an unexpected salt", n)
 		}
-		i.latest[binary.BigEndian.Uint32(head[:])] = at + frameHeader
+		i.latest[binary.BigEndian.Uint32(head[:])] = at + FrameHeader
 	}
 	return i.readFreeList()
 }
 
 // read fills b with whole pages and returns the number of bytes read. The parameter first is the zero-based
 // index of the page to start at.
-func (i *image) read(b []byte, first uint32) (int, error) {
-	b = b[:min(len(b), int(i.pages-first)*pageSize)]
-	n, err := i.db.ReadAt(b, int64(first)*pageSize)
+func (i *Image) read(b []byte, first uint32) (int, error) {
+	b = b[:min(len(b), int(i.pages-first)*PageSize)]
+	n, err := i.db.ReadAt(b, int64(first)*PageSize)
 	if err != nil && !errors.Is(err, io.EOF) { // pages past the end of the file are in the WAL
 		return 0, err
 	}
-	for at := 0; at < len(b); at += pageSize {
-		if err := i.readPage(b[at:at+pageSize], first+uint32(at/pageSize)+1, at+pageSize <= n); err != nil {
+	for at := 0; at < len(b); at += PageSize {
+		if err := i.readPage(b[at:at+PageSize], first+uint32(at/PageSize)+1, at+PageSize <= n); err != nil {
 			return 0, err
 		}
 	}
@@ -145,7 +129,7 @@ func (i *image) read(b []byte, first uint32) (int, error) {
 
 // readPage updates page, which was read from the database file, to the version that belongs to the image.
 // The parameter whole is true if the file contained the complete page.
-func (i *image) readPage(page []byte, number uint32, whole bool) error {
+func (i *Image) readPage(page []byte, number uint32, whole bool) error {
 	if number == lockPage {
 		return nil // SQLite does not use this page
 	}
@@ -158,25 +142,14 @@ func (i *image) readPage(page []byte, number uint32, whole bool) error {
 		if _, err := i.wal.ReadAt(page, in); err != nil {
 			return err
 		}
-	} else if !whole || checksum(page) != binary.LittleEndian.Uint64(page[pageSize-8:]) {
+	} else if !whole || Checksum(page) != binary.LittleEndian.Uint64(page[PageSize-8:]) {
 		return fmt.Errorf("page %d of the database: %w", number, sqlite3.IOERR_DATA)
 	}
 	if number == 1 { // The copy has no WAL, so set its header to rollback journal mode.
 		page[headerWrites], page[headerReads] = 1, 1
 	}
 	if inWAL || number == 1 {
-		binary.LittleEndian.PutUint64(page[pageSize-8:], checksum(page))
+		binary.LittleEndian.PutUint64(page[PageSize-8:], Checksum(page))
 	}
 	return nil
-}
-
-// checksum returns the checksum that the engine stores in the last bytes of a page in the
-// file, and verifies when it reads the page. Pages in the WAL have none.
-func checksum(page []byte) uint64 {
-	var s1, s2 uint32
-	for at := 0; at < pageSize-8; at += 8 {
-		s1 += binary.LittleEndian.Uint32(page[at:]) + s2
-		s2 += binary.LittleEndian.Uint32(page[at+4:]) + s1
-	}
-	return uint64(s2)<<32 | uint64(s1)
 }

@@ -1,4 +1,4 @@
-package sqlite
+package dbfile
 
 import (
 	"encoding/binary"
@@ -25,7 +25,7 @@ const (
 var errFreeList = fmt.Errorf("the list of free pages: %w", sqlite3.CORRUPT)
 
 // readFreeList stores the leaf pages of the database's free list in i.free.
-func (i *image) readFreeList() error {
+func (i *Image) readFreeList() error {
 	leaves, _, err := walkFreeList(i.pages, func(number uint32, page []byte) error {
 		_, err := i.read(page, number-1)
 		return err
@@ -39,7 +39,7 @@ func (i *image) readFreeList() error {
 // walkFreeList returns the leaf and trunk pages of the free list. pages is the size of the database, and
 // read copies the page with a given number into a buffer.
 func walkFreeList(pages uint32, read func(uint32, []byte) error) (leaves, trunks *roaring.Bitmap, _ error) {
-	page := make([]byte, pageSize)
+	page := make([]byte, PageSize)
 	if err := read(1, page); err != nil {
 		return nil, nil, err
 	}
@@ -53,7 +53,7 @@ func walkFreeList(pages uint32, read func(uint32, []byte) error) (leaves, trunks
 		if err := read(trunk, page); err != nil {
 			return nil, nil, err
 		}
-		if number(trunkCount) > (pageSize-trunkLeaves)/4 {
+		if number(trunkCount) > (PageSize-trunkLeaves)/4 {
 			return nil, nil, errFreeList
 		}
 		for n := range number(trunkCount) {
@@ -66,10 +66,10 @@ func walkFreeList(pages uint32, read func(uint32, []byte) error) (leaves, trunks
 	return leaves, trunks, nil
 }
 
-// punchFreePages turns the free pages of the database file at path into holes. The last checkpoint must have
+// PunchFreePages turns the free pages of the database file at path into holes. The last checkpoint must have
 // been complete, so that neither a reader nor crash recovery needs the former content of those pages. No
 // checkpoint may run during the call.
-func punchFreePages(path string) error {
+func PunchFreePages(path string) error {
 	f, err := durable.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func punchFreePages(path string) error {
 	if err != nil {
 		return err
 	}
-	i := &image{db: f, pages: uint32(info.Size() / pageSize)}
+	i := &Image{db: f, pages: uint32(info.Size() / PageSize)}
 	if err := i.readFreeList(); err != nil {
 		return err
 	}
@@ -91,22 +91,9 @@ func punchFreePages(path string) error {
 		for ; pages.HasNext() && pages.PeekNext() == first+n; n++ {
 			pages.Next()
 		}
-		if err := durable.PunchHole(f, int64(first-1)*pageSize, int64(n)*pageSize); err != nil {
+		if err := durable.PunchHole(f, int64(first-1)*PageSize, int64(n)*PageSize); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// filledHoles estimates how many bytes the current transaction will write to holes in the database file,
-// which have no disk space allocated yet. A file on a compressing file system appears to have more holes
-// than it does, so the estimate is capped at the number of bytes that the transaction has added.
-func (w *writer) filledHoles() int64 {
-	info, err := os.Stat(w.location.path)
-	if err != nil {
-		return 0
-	}
-	allocated, _ := durable.Allocated(info)
-	used := w.c.host.usedPages()
-	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
 }
