@@ -102,10 +102,11 @@ var floorPlan = map[string][]string{
 	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
 	"fsm/spill":  {"fsm/tree"},
 	"fsm/sqlite": {
-		"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax",
+		"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/engine", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax",
 		"internal/durable", "internal/fault", "internal/space", "internal/task",
 	},
 	"fsm/sqlite/dbfile":  {"fsm/record", "internal/durable", "internal/space"},
+	"fsm/sqlite/engine":  {"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax"},
 	"fsm/sqlite/sqlmath": {},
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
 	"fsm/sqltx":          {"fsm/record", "fsm/sqlite", "internal/fault"},

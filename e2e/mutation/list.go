@@ -443,9 +443,9 @@ var mutations = []mutation{
 	{
 		name:   "machine-time",
 		breaks: "SQL's 'now' is the time of the entry",
-		file:   "fsm/sqlite/host.go",
-		old:    "		h.put64(out, uint64(h.now+julianMS))\n",
-		new:    "		if h.now != 1 {\n			h.now = time.Now().UnixMilli()\n		}\n		h.put64(out, uint64(h.now+julianMS))\n",
+		file:   "fsm/sqlite/engine/host.go",
+		old:    "		h.put64(out, uint64(h.Now+julianMS))\n",
+		new:    "		if h.Now != 1 {\n			h.Now = time.Now().UnixMilli()\n		}\n		h.put64(out, uint64(h.Now+julianMS))\n",
 		by:     chaos("kill,pause"), says: rows + "|" + differs,
 	},
 	{
@@ -475,7 +475,7 @@ var mutations = []mutation{
 	{
 		name:   "machine-random",
 		breaks: "SQL's random() follows from the entry",
-		file:   "fsm/sqlite/host.go",
+		file:   "fsm/sqlite/engine/host.go",
 		old:    "ctx.ResultInt64(max(int64(h.random()), -math.MaxInt64))",
 		new:    "ctx.ResultInt64(max(time.Now().UnixNano(), -math.MaxInt64))",
 		by:     chaos("kill,pause"), says: rows + "|" + differs,
@@ -484,7 +484,7 @@ var mutations = []mutation{
 		name:   "stale-plans",
 		breaks: "a query is planned for its own parameters",
 		file:   "fsm/sqlite/statementcache.go",
-		old:    "c.host.keepsHistory || c.isPristine(s)",
+		old:    "c.host.KeepsHistory || c.isPristine(s)",
 		new:    "!c.authorizer.writer || c.isPristine(s)",
 		by:     applications, says: "but sqlite3 returns",
 	},
@@ -492,8 +492,8 @@ var mutations = []mutation{
 		name:   "writer-history",
 		breaks: "a write does not depend on what only one node has compiled",
 		file:   "fsm/sqlite/operation.go",
-		old:    "keepsHistory = op.format < record.FormatFreshStatements",
-		new:    "keepsHistory = true",
+		old:    "KeepsHistory = op.format < record.FormatFreshStatements",
+		new:    "KeepsHistory = true",
 		by:     applications, says: "has halted",
 	},
 	{

@@ -33,15 +33,14 @@ func errCannotFollow(f *fault.Error) error {
 // called. The engine must be idle.
 func (w *writer) liftLimits() (restore func()) {
 	c := w.c
-	stack := c.host.env.X__stack_pointer()
 	w.approved, c.scratch.unlimited = true, true
-	c.host.env.Xsqlite3_hard_heap_limit64(writerSpace)
-	*stack += stackReserve
+	c.host.SetHeapLimit(writerSpace)
+	restoreStack := c.host.UseStackReserve()
 	return func() {
-		*stack -= stackReserve
+		restoreStack()
 		w.approved, c.scratch.unlimited = false, false
 		if !c.abandoned {
-			c.host.env.Xsqlite3_hard_heap_limit64(writerMemory)
+			c.host.SetHeapLimit(writerMemory)
 		}
 	}
 }

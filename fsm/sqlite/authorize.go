@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -23,13 +24,13 @@ const tempSchema = "temp"
 // authorizer decides what client statements may do, and records which tables they affect.
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
-	host     *host  // the host of the same connection
-	writer   bool   // the connection may write
-	setsRoot bool   // true if the previous action updated sqlite_master.rootpage
-	sql      string // the text that is being compiled
-	client   bool   // the statement comes from a client, not from the store
-	inRecord bool   // the statement is being compiled while a record runs
-	format   uint64 // the record format of the running record
+	host     *engine.Host // the host of the same connection
+	writer   bool         // the connection may write
+	setsRoot bool         // true if the previous action updated sqlite_master.rootpage
+	sql      string       // the text that is being compiled
+	client   bool         // the statement comes from a client, not from the store
+	inRecord bool         // the statement is being compiled while a record runs
+	format   uint64       // the record format of the running record
 	// quota carries the deadline of a trial run on the leader (see Rehearsal). Compilation stops at that
 	// deadline.
 	quota      *quota
@@ -208,7 +209,7 @@ func (a *authorizer) authorize(
 // because they cannot update this table.
 func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, column string) bool {
 	root := a.writer && column == "rootpage" && strings.EqualFold(table, "sqlite_master")
-	own := a.setsRoot && a.host.shrinking
+	own := a.setsRoot && a.host.Shrinking
 	a.setsRoot = root && action == sqlite3.AUTH_UPDATE
 	return root && action == sqlite3.AUTH_READ && !own
 }

@@ -1,12 +1,12 @@
 package sqlite
 
 import (
-	"bytes"
 	"errors"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -88,7 +88,7 @@ func (l *listing) Open() (sqlite3.VTabCursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.c.host.spend(openSteps)
+	l.c.host.Spend(openSteps)
 	return &listingCursor{listing: l, rows: statement{Stmt: stmt, listsTables: !l.c.catalog.off}}, nil
 }
 
@@ -140,7 +140,7 @@ func (k *listingCursor) Column(ctx sqlite3.Context, n int) error {
 		return nil
 	}
 	ctx.ResultValue(k.rows.ColumnValue(n))
-	k.c.host.spend(len(k.rows.ColumnRawText(n)) / writtenPerStep)
+	k.c.host.Spend(len(k.rows.ColumnRawText(n)) / engine.WrittenPerStep)
 	return nil
 }
 
@@ -176,7 +176,7 @@ func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog 
 	if err := c.loadSchema(); err != nil {
 		return nil, false, err
 	}
-	reveal := c.host.hideSchemaTable()
+	reveal := c.host.HideSchemaTable()
 	// CREATE TABLE AS needs the real schema table again once its SELECT has been resolved.
 	if syntax.FirstWord(sql) == "CREATE" {
 		c.authorizer.onSelect = reveal
@@ -197,91 +197,8 @@ func (c *conn) compileWithCatalog(sql string) (stmt *sqlite3.Stmt, readsCatalog 
 
 // loadSchema makes SQLite load the schema, unless it is already loaded.
 func (c *conn) loadSchema() error {
-	if c.host.schemaIsLoaded() {
+	if c.host.SchemaIsLoaded() {
 		return nil
 	}
 	return c.db.Exec("SELECT 1 FROM sqlite_schema WHERE 0")
 }
-
-// These constants are field offsets in SQLite's C structs Db, Schema, Hash, HashElem and Vdbe.
-const (
-	databaseSchema = 12 // Db.pSchema
-	schemaTables   = 8  // Schema.tblHash
-	schemaFlags    = 78
-	schemaCache    = 80 // Schema.cache_size
-	hashSize       = 0  // Hash.htsize, the number of buckets
-	hashList       = 4  // Hash.count and Hash.first, which have the layout of a bucket
-	hashBuckets    = 12 // Hash.ht
-	bucketCount    = 0
-	bucketFirst    = 4
-	bucketBytes    = 8
-	elementNext    = 0
-	elementKey     = 12
-	programMasks   = 220 // Vdbe.expmask and the mask that follows it
-
-	flagSchemaLoaded = 0x01
-)
-
-// These constants are C strings: the real name of the schema table, and the name that it has while it is
-// hidden.
-const (
-	schemaName = "sqlite_master\x00"
-	// This name cannot collide with a client's table, because SQLite reserves the prefix "sqlite_".
-	hiddenName = "sqlite_hidden\x00"
-)
-
-func (h *host) schemaIsLoaded() bool {
-	return h.env.Buf[h.follow(dbDatabases, databaseSchema)+schemaFlags]&flagSchemaLoaded != 0
-}
-
-// hideSchemaTable renames the schema table in the engine's memory until reveal is called. reveal is
-// idempotent.
-func (h *host) hideSchemaTable() (reveal func()) {
-	h.renameSchemaTable(schemaName, hiddenName)
-	// Look the table up again, because SQLite may have reloaded the schema in the meantime.
-	return func() { h.renameSchemaTable(hiddenName, schemaName) }
-}
-
-// renameSchemaTable overwrites the name of the schema table in the engine's in-memory schema, if it has the name
-// from. from and to must have the same length.
-func (h *host) renameSchemaTable(from, to string) {
-	at, count := h.schemaTableBucket()
-	for range count {
-		if name := h.env.Buf[h.get32(at+elementKey):]; bytes.HasPrefix(name, []byte(from)) {
-			copy(name, to)
-			return
-		}
-		at = h.get32(at + elementNext)
-	}
-}
-
-// schemaTableBucket returns the first element and the length of the hash chain that holds the schema table. The
-// table stays in that chain while it is hidden.
-func (h *host) schemaTableBucket() (first, count uint32) {
-	schema := h.follow(dbDatabases, databaseSchema)
-	if schema == 0 {
-		return 0, 0
-	}
-	tables := schema + schemaTables
-	bucket := tables + hashList // A small schema has no buckets, only one list.
-	if buckets := h.get32(tables + hashBuckets); buckets != 0 {
-		bucket = buckets + nameHash(schemaName)%h.get32(tables+hashSize)*bucketBytes
-	}
-	return h.get32(bucket + bucketFirst), h.get32(bucket + bucketCount)
-}
-
-// nameHash is SQLite's strHash of a C string.
-func nameHash(name string) (hash uint32) {
-	const upperCase, multiplier = 0xdf, 0x9e3779b1
-	for i := 0; name[i] != 0; i++ {
-		hash = (hash + uint32(name[i]&upperCase)) * multiplier
-	}
-	return hash
-}
-
-// keepPlan prevents SQLite from recompiling a statement when new parameter values are bound. The parameter
-// program is the address of the compiled statement.
-func (h *host) keepPlan(program uint32) { h.put64(int32(program+programMasks), 0) }
-
-// planDependsOnValues reports whether the query planner has examined a parameter of the given statement.
-func (h *host) planDependsOnValues(program uint32) bool { return h.get32(program+programMasks) != 0 }

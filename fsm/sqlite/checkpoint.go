@@ -181,14 +181,14 @@ func (k *checkpointer) pace() (stop func()) {
 		return func() {}
 	}
 	written := 0
-	k.c.host.beforeWrite = func(bytes int) {
+	k.c.host.BeforeWrite = func(bytes int) {
 		if written += bytes; written >= paceBytes {
 			written = 0
 			writeBack(db, math.MaxInt64)
 		}
 	}
 	return func() {
-		k.c.host.beforeWrite = nil
+		k.c.host.BeforeWrite = nil
 		_ = db.Close()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/sqlmath"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
@@ -25,7 +26,7 @@ type conn struct {
 	abandoned bool // true once the engine is freed; only abandon and close may then be called
 
 	db      *sqlite3.Conn
-	host    host
+	host    engine.Host
 	scratch *scratch
 
 	authorizer authorizer
@@ -46,7 +47,7 @@ type conn struct {
 // statement is a compiled client statement.
 type statement struct {
 	*sqlite3.Stmt
-	program     uint32   // the address of the statement in the engine's memory
+	program     engine.Program
 	counts      bool     // the statement sets SQLite's count of changed rows
 	schema      bool     // the statement changes the schema or the planner's statistics
 	readsFrom   []string // tables that are read, including through views and triggers
@@ -67,7 +68,7 @@ type statement struct {
 // open connects to the database at loc. memory is the engine's limit in bytes.
 func open(loc location, memory int64) (*conn, error) {
 	scratch, name := newScratch(loc)
-	db, err := openEngine(name, memory+stackSpace)
+	db, err := openEngine(name, memory+engine.StackSpace)
 	if err != nil {
 		scratch.close()
 		return nil, err
@@ -105,12 +106,15 @@ func (c *conn) configure() error {
 		c.db.Limit(limit, value)
 	}
 	total := func() int64 { return c.db.TotalChanges() - c.changes }
-	if err := c.host.install(c.db); err != nil {
+	limits := engine.Limits{
+		Length: maxLength, Pattern: maxPattern, SearchSteps: quickSteps + 1, CommandSteps: commandSteps,
+	}
+	if err := c.host.Install(c.db, limits); err != nil {
 		return err
 	}
 	err := errors.Join(
-		c.host.enlargeStack(), c.host.functions(c.db, total), c.registerCatalog(),
-		sqlmath.Register(c.db), c.registerModules(),
+		c.host.EnlargeStack(), c.host.ReplaceFunctions(c.db, total), c.registerCatalog(),
+		sqlmath.Register(c.db), c.host.RegisterModules(c.db, c.authorizer.suspendClient),
 	)
 	if err != nil {
 		return err
@@ -120,10 +124,10 @@ func (c *conn) configure() error {
 	if err := c.db.Exec(sqlReloadSchema); err != nil {
 		return err
 	}
-	if err := c.host.verify(c.db); err != nil {
+	if err := c.host.Verify(c.db); err != nil {
 		return err
 	}
-	c.host.wrapFunctions()
+	c.host.WrapFunctions()
 	// Clients must not change the schema table or shadow tables.
 	if _, err := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true); err != nil {
 		return err
@@ -143,7 +147,7 @@ func (c *conn) close() error {
 	}
 	clear(c.own)
 	err := c.db.Close()
-	if errors.Is(err, sqlite3.BUSY) && len(c.host.modulePrograms) > 0 {
+	if errors.Is(err, sqlite3.BUSY) && c.host.HasModulePrograms() {
 		// SQLite never releases virtual tables whose statements refer to each other's table.
 		return c.abandon()
 	}
@@ -158,7 +162,7 @@ func (c *conn) abandon() error {
 	}
 	c.abandoned = true
 	defer c.scratch.close()
-	return c.host.env.Close()
+	return c.host.Free()
 }
 
 // closeStatement closes a statement, and ignores a panic of the engine.
@@ -243,12 +247,12 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 	}
 	a := &c.authorizer
 	s := &statement{
-		Stmt: stmt, program: programOf(stmt), params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
+		Stmt: stmt, program: engine.ProgramOf(stmt), params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
 		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
 		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables, defines: a.defines,
 	}
 	if readsCatalog {
-		c.host.keepPlan(s.program)
+		c.host.KeepPlan(s.program)
 	}
 	return s, nil
 }
@@ -334,9 +338,9 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	if left.quota != nil {
 		limit = min(limit, quickSteps-left.quota.used)
 	}
-	c.host.meter.start(limit)
-	defer c.host.stopMeter()
-	c.host.resetSteps()
+	c.host.Meter.Start(limit)
+	defer c.host.StopMeter()
+	c.host.ResetSteps()
 	n := s.ColumnCount()
 	if n == 0 {
 		// The driver calls left.Err once before it runs the statement. That call must not count against the

@@ -10,6 +10,6 @@ func (c *conn) counters() counters {
 
 func (c *conn) setCounters(to counters) {
 	c.db.SetLastInsertRowID(to.lastInsertID)
-	c.host.setChanges(to.changes)
+	c.host.SetChanges(to.changes)
 	c.changes = c.db.TotalChanges() - to.totalChanges
 }

@@ -63,7 +63,7 @@ func (g *diskGuard) checkSpace() *fault.Error {
 	if g.walBytes == 0 {
 		g.walBytes = sizeOnDisk(w.location.path + "-wal")
 	}
-	needed := checkedBytes + max(w.c.host.usedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
+	needed := checkedBytes + max(w.c.host.UsedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
 	if f, refused := errors.AsType[*fault.Error](g.findRoom(needed)); refused {
 		return fault.New(fault.InsufficientStorage, "the statement does not fit: %s", f.Message)
 	}
@@ -116,7 +116,7 @@ func (s *session) guarded(step *Step, run func() (Outcome, error)) (Outcome, err
 	s.guard.step, s.w.guard = step, &s.guard
 	o, err := run()
 	s.w.guard = nil
-	if s.guard.refused == nil || s.w.c.host.ioErr != nil {
+	if s.guard.refused == nil || s.w.c.host.IOErr != nil {
 		return o, err
 	}
 	res := record.Result{Kind: record.KindSQLExec, Fault: s.guard.refused}
@@ -147,6 +147,6 @@ func (w *writer) filledHoles() int64 {
 		return 0
 	}
 	allocated, _ := durable.Allocated(info)
-	used := w.c.host.usedPages()
+	used := w.c.host.UsedPages()
 	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
 }

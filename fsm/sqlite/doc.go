@@ -10,8 +10,7 @@
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
 //	runner.go, operation.go                      the records of one request; one record
 //	statement.go, fulltext.go, views.go          one statement of a record
-//	modules.go, recursion.go                     virtual tables that behave alike on old and new connections
-//	failure.go, filehooks.go                     which errors are refusals, and which stop the node
+//	failure.go                                   which errors are refusals, and which stop the node
 //	rollback.go                                  undoing a record, and repeating the earlier records
 //	rehearsal.go, quick.go, hiddenwork.go        which requests are too slow for apply
 //	approval.go                                  running what another node has measured
@@ -26,9 +25,8 @@
 //	catalog.go                                   hiding the replay log from the lists of tables
 //	validate.go                                  checks before a statement is proposed
 //	scriptexec.go, foreignkeys.go, orphans.go    results of a script; foreign keys
-//	host.go, random.go, scratch.go               deterministic time, randomness and temporary files
-//	portable.go                                  scores and polygons that are equal on all processors
-//	limits.go, work.go, meter.go                 the accounting of a statement's work
+//	scratch.go                                   temporary files that behave alike on all nodes
+//	limits.go                                    the accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
@@ -39,10 +37,9 @@
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
 //	gap.go, restart.go                           restarting the WAL although its readers overlap
 //	filekind.go, reclaim.go                      returning free space to the file system
-//	pager.go                                     direct access to pages
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile copies
-// the database file for snapshots, and handles its free list.
+// the database file for snapshots, and handles its free list. Only package engine reaches into SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //
@@ -53,14 +50,14 @@
 // The data depends on these properties:
 //
 //  1. The VFS's clock, the local time function and the random seed can be replaced at fixed addresses (host.go;
-//     TestDeterminism, and host.verify in every connection). The addresses are in sqlite3.go of go-sqlite3-wasm:
+//     TestDeterminism, and host.Verify in every connection). The addresses are in sqlite3.go of go-sqlite3-wasm:
 //     _sqlite3_randomness reads randomSeed, and _osLocaltime reads zoneReplaced and zoneFunction. Only two callers of
 //     sqlite3_randomness affect results, and two of their local variables are at fixed offsets (random.go;
 //     TestColumnNamesNeverChange, TestRowIDsIgnoreTheWAL).
-//  2. No other SQL function reads from the machine (host.functions; TestReviewed). Of the modules' functions, only
+//  2. No other SQL function reads from the machine (host.ReplaceFunctions; TestReviewed). Of the modules' functions, only
 //     bm25 calls the C library's mathematics, and its weights are at a fixed offset (portable.go; TestModulesPortable).
 //  3. The connection has its count of changes, its flags and its counts of violated foreign keys at fixed offsets
-//     (host.go; host.verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
+//     (host.go; host.Verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
 //  4. A savepoint makes virtual tables write what they have buffered, so that the commit cannot fail
 //     (writer.prepareCommit; TestHarmfulSQLIsAResult, TestFullTextIndexIsFull).
 //  5. An interrupt and OR ROLLBACK roll the whole transaction back (rollback.go; TestRecordIsAtomic, TestBudget).
@@ -121,7 +118,7 @@
 //     isFunction, and the others to testdata/functions.txt. If the work of a function exceeds its bytes, add it to
 //     pairsPerStep as well.
 //  3. TestReviewed lists functions that nobody has reviewed. Check what each reads from the machine. Then add it to
-//     testdata/reviewed.txt, or remove it in host.functions. Repeat this with the next version of Go.
+//     testdata/reviewed.txt, or remove it in host.ReplaceFunctions. Repeat this with the next version of Go.
 //  4. Raise Version. Run .ci/run, an hour of e2e/requests, e2e/compose.sh, and the mutations machine-files,
 //     machine-time and machine-random of e2e/mutation.
 //  5. Say in the changelog that the two releases cannot run together, and that users need a full backup before and

@@ -24,10 +24,10 @@ import (
 // caused by a problem of this machine, such as a failing disk. The caller must not modify the result.
 func (c *conn) refusal(err error) *fault.Error {
 	if c.suspect && c.isMalformed() {
-		c.host.ioErr = cmp.Or(c.host.ioErr, error(sqlite3.CORRUPT))
+		c.host.IOErr = cmp.Or(c.host.IOErr, error(sqlite3.CORRUPT))
 	}
 	c.suspect = false
-	if c.host.ioErr != nil {
+	if c.host.IOErr != nil {
 		return nil //nolint:nilerr // a failure of the machine is no refusal
 	}
 	var f *fault.Error

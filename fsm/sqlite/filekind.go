@@ -51,7 +51,7 @@ func (s *Store) writerIsFree() bool {
 }
 
 // shrinks reports whether the database file uses incremental auto-vacuum.
-func (w *writer) shrinks() bool { return w.c.host.shrinking }
+func (w *writer) shrinks() bool { return w.c.host.Shrinking }
 
 // Convert rewrites a plain file as a shrinking (auto-vacuum) file with the same content, and reports
 // whether it has done so. If the copy fails, it logs the reason and keeps the plain file. It is not atomic,
@@ -121,7 +121,7 @@ func unrestricted(ctx context.Context, loc location, fn func(*conn) error) error
 		c.db.Limit(sqlite3.LIMIT_ATTACHED, 1)
 		c.db.Limit(sqlite3.LIMIT_LENGTH, math.MaxInt32)
 		c.db.Limit(sqlite3.LIMIT_SQL_LENGTH, math.MaxInt32)
-		c.host.suspend(flagDefensive)
+		c.host.SuspendDefensive()
 		if err := c.db.SetAuthorizer(nil); err != nil {
 			return err
 		}

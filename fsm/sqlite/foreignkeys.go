@@ -86,7 +86,7 @@ func (w *writer) resetForeignKeys() (err error) {
 // checkForeignKeys refuses a record that leaves rows that violate a foreign key.
 func (w *writer) checkForeignKeys(format uint64) error {
 	exact := format >= record.FormatExactForeignKeys
-	deferred, postponed := w.c.host.violations()
+	deferred, postponed := w.c.host.Violations()
 	switch {
 	// SQLite's violation count is unreliable if enforcement was off, so all rows are checked below.
 	case exact && w.keys.wereOff:

@@ -61,39 +61,3 @@ func (l *changeLog) loadSettings(name string) (fullText, error) {
 	l.loaded[name] = table
 	return table, nil
 }
-
-// Offsets and constants of FTS5.
-const (
-	tableGlobal   = 24 // Fts5FullTable.pGlobal
-	globalNextID  = 32 // Fts5Global.iNextId
-	globalCursors = 52 // Fts5Global.pCsr
-	cursorPlan    = 24 // Fts5Cursor.ePlan
-	cursorSpecial = 64 // Fts5Cursor.iSpecial
-
-	planSpecial = 3 // FTS5_PLAN_SPECIAL
-)
-
-// hidingCounters wraps the FTS5 methods that expose per-connection counters, which differ between nodes. It
-// returns nil for other functions. There are two such counters: the hidden column that is named after the
-// table returns the cursor's serial number, and the query '*reads' returns the number of pages read.
-func (h *host) hidingCounters(name string, entry any) any {
-	if call, ok := entry.(func(int32, int32) int32); ok && name == "_fts5OpenMethod" {
-		return func(table, out int32) int32 {
-			global := h.get32(uint32(table) + tableGlobal)
-			if h.hidesCounters && h.get32(global+globalCursors) == 0 {
-				h.put64(int32(global+globalNextID), 0)
-			}
-			return call(table, out)
-		}
-	}
-	if call, ok := entry.(func(int32, int32, int32, int32, int32) int32); ok && name == "_fts5FilterMethod" {
-		return func(cursor, plan, text, n, args int32) int32 {
-			rc := call(cursor, plan, text, n, args)
-			if h.hidesCounters && h.get32(uint32(cursor)+cursorPlan) == planSpecial {
-				h.put64(cursor+cursorSpecial, 0)
-			}
-			return rc
-		}
-	}
-	return nil
-}

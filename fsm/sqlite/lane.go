@@ -279,7 +279,7 @@ func (l *Lane) run(n int) error {
 	})
 	if err != nil {
 		l.fail(err)
-		l.fileFailed.Store(s.w.c.host.ioErr != nil)
+		l.fileFailed.Store(s.w.c.host.IOErr != nil)
 	}
 	s.w.reportRefusal(&o)
 	l.update(func() {

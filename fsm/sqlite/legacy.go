@@ -1,5 +1,7 @@
 package sqlite
 
+import "github.com/kissvdb/kissvdb/fsm/sqlite/engine"
+
 // This file is needed only for logs from before record.FormatScheduled, in which each node decided by its own
 // quota whether a request was slow. Those entries keep their effect, so what a quota counts for their formats must
 // not change.
@@ -41,8 +43,8 @@ func (o *operandCount) charge(bytes int) int {
 		return 0
 	}
 	o.sampled = true
-	o.charged = o.charged || bytes >= movedPerStep
-	return bytes / movedPerStep
+	o.charged = o.charged || bytes >= engine.MovedPerStep
+	return bytes / engine.MovedPerStep
 }
 
 // Quickly runs a request under a quota of quickSteps. It passes a Runner with that quota to the given
@@ -66,7 +68,7 @@ func (s *Store) randomDraws() uint64 {
 	if s.w == nil {
 		return 0
 	}
-	return s.w.c.host.draws
+	return s.w.c.host.Draws
 }
 
 // EntryIsFull reports whether the current entry can take no more SQL, because its requests have used more

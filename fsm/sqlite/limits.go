@@ -7,6 +7,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -61,7 +62,7 @@ type budget struct {
 
 	// The next two fields are set only for writes.
 	quota *quota
-	host  *host
+	host  *engine.Host
 
 	// The fields below are set only for queries, which can also time out.
 	deadline time.Time
@@ -125,7 +126,7 @@ func (b *budget) Err() error {
 	if b.checks--; b.checks < 0 || b.quota.overdue() {
 		return context.DeadlineExceeded
 	}
-	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress(b.host.progressCost(b.quota)) {
+	if b.quota != nil && b.host.InOutermostStatement() && !b.quota.progress(b.quota.progressCost(b.host)) {
 		return context.DeadlineExceeded
 	}
 	if b.checkGrowth != nil {

@@ -10,7 +10,7 @@ func (s *Store) Memory() (heap, outside int64) { return s.heapBytes.Load(), s.wr
 
 // countMemory updates the results of Memory. The writer must have begun its transaction.
 func (s *Store) countMemory() {
-	s.writerBytes.Store(s.w.c.memory())
+	s.writerBytes.Store(s.w.c.host.Memory())
 	if s.location.memory != "" {
 		s.heapBytes.Store(s.w.usedAtStart * (pageSize + pageEntryBytes))
 	}

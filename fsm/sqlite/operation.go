@@ -118,9 +118,9 @@ func (w *writer) runAtomically(op operation, left *budget) (all execResult, err 
 // run runs the statements of a record.
 func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c := w.c
-	c.host.now, c.host.seed = op.now, op.seed
+	c.host.Now, c.host.Seed = op.now, op.seed
 	if op.format < record.FormatSeparateRandomness {
-		defer c.host.shareGenerator(op.seed)()
+		defer c.host.ShareGenerator(op.seed)()
 	}
 	c.setCounters(op.counters)
 	if err := w.setFormat(op); err != nil {
@@ -135,11 +135,11 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	a := &c.authorizer
 	a.inRecord, a.format, a.script = true, op.format, op.x.Script
 	a.open = op.open && op.format >= FormatTemporary
-	a.quota, c.host.hidesCounters = op.quota, op.format >= record.FormatFullTextCounters
-	c.host.hidesFirstUse = op.format >= record.FormatFirstUse
-	defer func() { a.quota, c.host.hidesCounters, c.host.hidesFirstUse = nil, false, false }()
-	c.host.nativeFloats = op.format < record.FormatPortableModules
-	defer func() { c.host.nativeFloats = false }()
+	a.quota, c.host.HidesCounters = op.quota, op.format >= record.FormatFullTextCounters
+	c.host.HidesFirstUse = op.format >= record.FormatFirstUse
+	defer func() { a.quota, c.host.HidesCounters, c.host.HidesFirstUse = nil, false, false }()
+	c.host.NativeFloats = op.format < record.FormatPortableModules
+	defer func() { c.host.NativeFloats = false }()
 	c.catalog.off = op.format < record.FormatCatalog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
 	if op.format < record.FormatDeepStack {
@@ -181,7 +181,7 @@ func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 		return err
 	}
 	if op.format >= record.FormatExactForeignKeys {
-		w.c.host.clearViolations()
+		w.c.host.ClearViolations()
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (w *writer) prepareCommit() error {
 		if err := w.c.exec(sqlFlush); err != nil {
 			return err
 		}
-		if w.c.host.isDoomed() {
+		if w.c.host.IsDoomed() {
 			return errVirtualTable
 		}
 		if w.log.rowsCounted { // This rollback undoes nothing, but resets FTS5's pending row count; see fullText.countsRows.
@@ -222,13 +222,13 @@ func (w *writer) setFormat(op operation) error {
 		w.log.invalidate()
 		w.c.forgetPrograms()
 	}
-	if w.c.host.keepsHistory && op.format >= record.FormatSeparateRandomness {
+	if w.c.host.KeepsHistory && op.format >= record.FormatSeparateRandomness {
 		// An older record may have given random names to the columns of a view.
 		if err := w.forgetViewColumns(); err != nil {
 			return err
 		}
 	}
-	w.c.host.keepsHistory = op.format < record.FormatFreshStatements
+	w.c.host.KeepsHistory = op.format < record.FormatFreshStatements
 	if w.captures() {
 		w.log.begin(op)
 	}

@@ -42,7 +42,7 @@ func (w *writer) noteOrphans() error {
 	if marks, err := w.c.countRows(sqlOrphansMark); marks == 0 || err != nil {
 		return err
 	}
-	if deferred, postponed := w.c.host.violations(); deferred != 0 || postponed != 0 {
+	if deferred, postponed := w.c.host.Violations(); deferred != 0 || postponed != 0 {
 		return nil // The transaction has caused violations itself, which must not be taken for existing orphans.
 	}
 	return w.c.bounded(w.newBudget(), func() error {

@@ -106,7 +106,7 @@ func (p *Pin) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	select {
 	case r := <-p.reader:
 		defer func() { p.reader <- r }()
-		if r.c == nil || r.c.host.ioErr != nil || r.loadSchema() != nil {
+		if r.c == nil || r.c.host.IOErr != nil || r.loadSchema() != nil {
 			return record.SQLResult{}, ErrOutdated
 		}
 		return r.queryAt(ctx, q)

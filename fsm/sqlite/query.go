@@ -33,7 +33,7 @@ type Query struct {
 
 // queryAt is like Query, but uses q.Now as the current time.
 func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error) {
-	r.c.host.now = q.Now
+	r.c.host.Now = q.Now
 	return r.Query(ctx, q)
 }
 
@@ -49,7 +49,7 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 		tooLarge = errTransactionResultTooLarge
 	}
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
-		if res, err = r.c.results(s, left); err == nil && r.c.host.meter.steps > left.steps {
+		if res, err = r.c.results(s, left); err == nil && r.c.host.Meter.Steps > left.steps {
 			err = errSteps // A function call was skipped at the step limit, so the rows may be wrong.
 		}
 		_, res.Types = s.columns()

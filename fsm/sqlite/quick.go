@@ -7,6 +7,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -65,7 +66,7 @@ func (q *quota) start(s *record.SQLStatement) error {
 	}
 	steps := statementSteps + len(s.SQL)
 	for i := range s.Params {
-		steps += 1 + len(s.Params[i].Bytes)/bytesPerStep
+		steps += 1 + len(s.Params[i].Bytes)/engine.BytesPerStep
 	}
 	if steps <= quickSteps && hidesWork(s) {
 		steps += quickSteps
@@ -84,7 +85,7 @@ func (q *quota) compile(s *statement) error {
 		s.size = s.Status(sqlite3.STMTSTATUS_MEMUSED, false)
 	}
 	s.paidBy = q
-	return q.spend(s.size / bytesPerStep)
+	return q.spend(s.size / engine.BytesPerStep)
 }
 
 // hidesWork reports whether s can process a whole table in a few VM steps, so that counting steps

@@ -107,7 +107,7 @@ func (s *Store) view(compiles bool) (*Reader, error) {
 			// The load cannot wait, because a larger connection could not return to this version later.
 			err = r.loadSchema()
 		}
-		if errors.Is(err, errLargeSchema) || err == nil && r.c.memory() > readerMemory/2 {
+		if errors.Is(err, errLargeSchema) || err == nil && r.c.host.Memory() > readerMemory/2 {
 			err = r.enlarge()
 		}
 		if err == nil && compiles {
@@ -192,14 +192,14 @@ func (r *Reader) Close() {
 }
 
 func (r *Reader) release() {
-	if r.c.host.ioErr != nil || r.hold != nil && r.hold.Reset() != nil {
+	if r.c.host.IOErr != nil || r.hold != nil && r.hold.Reset() != nil {
 		r.drop()
 		return
 	}
 	q := r.readers
 	q.mu.Lock()
 	keep := !q.closed && q.generation == r.generation &&
-		len(q.idle) < min(maxIdleReaders, cap(q.running)) && r.c.memory() <= maxIdleMemory
+		len(q.idle) < min(maxIdleReaders, cap(q.running)) && r.c.host.Memory() <= maxIdleMemory
 	if keep {
 		q.idle = append(q.idle, r.c)
 	}
@@ -253,7 +253,7 @@ func openPooledReader(loc location) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = errLargeSchema; c.memory() <= readerMemory {
+	if err = errLargeSchema; c.host.Memory() <= readerMemory {
 		err = recovering(func() error { return c.resizeCache(minPageCache) })
 	}
 	if err != nil {

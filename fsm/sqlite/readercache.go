@@ -37,7 +37,7 @@ func (s *Store) CacheBytes() int64 {
 // idleBytes returns the total memory of the idle connections. It is called with mu held.
 func (q *readers) idleBytes() (n int64) {
 	for _, c := range q.idle {
-		n += c.memory()
+		n += c.host.Memory()
 	}
 	return n
 }
@@ -95,13 +95,7 @@ func (c *conn) resizeCache(bytes int64) error {
 		return err
 	}
 	c.cacheBytes = bytes
-	c.host.setSorterMemory(minPageCache)
-	c.host.env.Xsqlite3_hard_heap_limit64(readerMemory + bytes)
+	c.host.SetSorterMemory(minPageCache)
+	c.host.SetHeapLimit(readerMemory + bytes)
 	return nil
-}
-
-// setSorterMemory limits the memory of each sorter to the given size. SQLite derives that limit from the
-// cache_size setting, so the setting is overwritten directly, which leaves the actual page cache unchanged.
-func (h *host) setSorterMemory(bytes int32) {
-	h.put32(h.follow(dbDatabases, databaseSchema)+schemaCache, uint32(-bytes>>10))
 }

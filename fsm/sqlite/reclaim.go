@@ -154,7 +154,7 @@ func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
 	if r.waited++; free < minFreePages {
 		r.waited = 0
 	}
-	used := w.c.host.usedPages()
+	used := w.c.host.UsedPages()
 	r.entry, r.punched, r.size = r.s.at.entry, min(r.punched, free), 0
 	if w.shrinks() {
 		r.size = used * pageSize
@@ -265,7 +265,7 @@ func (w *writer) vacuum() (more bool, err error) {
 		return false, err
 	}
 	if w.freeOrder.NeedsSort(free) {
-		if err := dbfile.SortFreeList(w.c.host.withPage); err != nil {
+		if err := dbfile.SortFreeList(w.c.host.WithPage); err != nil {
 			return false, err
 		}
 		return true, w.commitChore()

@@ -101,7 +101,7 @@ func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 func (h *Rehearsal) End() error {
 	w := h.s.w
 	w.forgetOperations()
-	if h.lost || w.c.host.ioErr != nil {
+	if h.lost || w.c.host.IOErr != nil {
 		return h.s.fatal(w.reconnect())
 	}
 	if h.slow {

@@ -64,7 +64,7 @@ func prepareDatabase(c *conn, shrinking bool) error {
 	if err != nil {
 		return err
 	}
-	c.host.shrinking = mode != 0
+	c.host.Shrinking = mode != 0
 	// Commits need no fsync, because the Raft log is durable. After a power failure the file
 	// is intact, but may lack the latest entries.
 	for _, sql := range []string{
@@ -136,7 +136,7 @@ func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	// Disable foreign keys while writing the replay log. A client may have declared a foreign key that
 	// references this table, and that key must not interfere.
-	defer w.c.host.suspend(flagForeignKeys)()
+	defer w.c.host.SuspendForeignKeys()()
 	err := w.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
 
 // refusePanic is like refuse, but handles a panic of the engine, which requires a new connection.
 func (w *writer) refusePanic(p *enginePanic) (*fault.Error, error) {
-	if w.c.host.ioErr != nil {
+	if w.c.host.IOErr != nil {
 		return nil, p
 	}
 	if w.space < writerSpace && p.outOfMemory() {
@@ -95,7 +95,7 @@ func (w *writer) reloadAfterRollback() error {
 // repeating w.done on a new connection.
 func (w *writer) rollBack(rollback, release string) error {
 	err := recovering(func() error { return cmp.Or(w.c.exec(rollback), w.c.exec(release), w.prepareCommit()) })
-	if err == nil || w.c.host.ioErr != nil {
+	if err == nil || w.c.host.IOErr != nil {
 		return err
 	}
 	return w.reconnect()

@@ -4,6 +4,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -40,49 +41,16 @@ func appendColumn(row []byte, column func(int) (sqlite3.Value, error), position 
 	return record.AppendSQLValue(row, borrowValue(value))
 }
 
-// reportingUpdates wraps the xUpdate method of a virtual table so that it calls h.updated. It returns nil
-// for other functions. Observing the shadow tables instead would not work, because the writes to them
-// depend on caches.
-func (h *host) reportingUpdates(name string, entry any) any {
-	call, ok := entry.(func(int32, int32, int32, int32) int32)
-	if !ok || name != "_fts5UpdateMethod" && name != "_rtreeUpdate" && name != "_geopolyUpdate" {
-		return nil
-	}
-	return func(table, n, args, row int32) int32 {
-		if h.updated != nil {
-			h.updated(n, args)
-		}
-		return call(table, n, args, row)
-	}
-}
-
-// digestUpdate adds the n arguments of an xUpdate to the digest.
-func (l *changeLog) digestUpdate(n, args int32) {
+// digestUpdate adds the arguments of an xUpdate to the digest.
+func (l *changeLog) digestUpdate(args engine.Arguments) {
 	if !l.digests {
 		return
 	}
-	h, row := &l.c.host, l.encodedRow[:0]
-	for i := range n {
-		value := h.get32(uint32(args + 4*i))
-		row = record.AppendSQLValue(row, h.valueAt(value))
+	row := l.encodedRow[:0]
+	for i := range args.Len() {
+		row = record.AppendSQLValue(row, args.At(i))
 	}
 	l.digestRow(row)
-}
-
-// valueAt is like borrowValue, but takes the address of a value in the engine's memory. It omits the
-// trailing zeros of a zeroblob.
-func (h *host) valueAt(value uint32) record.SQLValue {
-	switch sqlite3.Datatype(h.env.Xsqlite3_value_type(int32(value))) {
-	case sqlite3.INTEGER:
-		return record.SQLValue{Type: record.SQLInteger, Int: h.env.Xsqlite3_value_int64(int32(value))}
-	case sqlite3.FLOAT:
-		return record.SQLValue{Type: record.SQLReal, Real: h.env.Xsqlite3_value_double(int32(value))}
-	case sqlite3.TEXT, sqlite3.BLOB:
-		start, length := h.get32(value+valueBytes), h.get32(value+valueLength)
-		return record.SQLValue{Type: record.SQLBlob, Bytes: h.env.Buf[start : start+length]}
-	default:
-		return record.SQLValue{}
-	}
 }
 
 // digestTable adds all rows of table to the digest. It is used after CREATE TABLE AS, whose rows the

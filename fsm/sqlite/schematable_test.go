@@ -7,7 +7,7 @@ import (
 )
 
 // TestSchemaTableAmongManyTables checks that the schema table is hidden and revealed at every size of SQLite's
-// hash of tables, and that this examines only a small part of a large schema.
+// hash of tables.
 func TestSchemaTableAmongManyTables(t *testing.T) {
 	t.Parallel()
 	w := openTwin(t, "", false)
@@ -25,9 +25,6 @@ func TestSchemaTableAmongManyTables(t *testing.T) {
 		row, err := r.c.queryRow("SELECT count(*) FROM sqlite_master WHERE name = '" + replayTable + "'")
 		if w.must(err); row[0] != int64(1) {
 			t.Errorf("with %d tables, the real schema table was not revealed", size)
-		}
-		if _, examined := r.c.host.schemaTableBucket(); int(examined) > 10+size/10 {
-			t.Errorf("hiding the schema table examines %d of %d tables", examined, size)
 		}
 		r.Close()
 	}

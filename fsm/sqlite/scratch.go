@@ -128,8 +128,8 @@ func (loc *location) removeScratch() error {
 // explain adds the error of the file system to an error of the engine, and reports
 // whether the disk is full.
 func (c *conn) explain(err error) (full bool, explained error) {
-	if c.host.ioErr != nil && !errors.Is(err, c.host.ioErr) {
-		err = fmt.Errorf("%w: %w", c.host.ioErr, err)
+	if c.host.IOErr != nil && !errors.Is(err, c.host.IOErr) {
+		err = fmt.Errorf("%w: %w", c.host.IOErr, err)
 	}
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT), err
 }

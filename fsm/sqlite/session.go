@@ -158,12 +158,12 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 	c.authorizer.querying, c.scratch.space, c.scratch.refused = false, nil, nil
 	// Only this node runs the query, so it must not affect the transaction. If an error, such as a full
 	// disk, has ended the transaction, rebuild it on a new connection.
-	if r.c == nil || c.host.ioErr != nil || c.host.isDoomed() || c.db.GetAutocommit() {
+	if r.c == nil || c.host.IOErr != nil || c.host.IsDoomed() || c.db.GetAutocommit() {
 		if err := s.w.reconnect(); err != nil {
 			fail(err)
 		}
 		return res, err
 	}
-	c.host.expireModulePrograms()
+	c.host.ExpireModulePrograms()
 	return res, err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -48,7 +49,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)
-	if op.format >= record.FormatFullTextSettings && w.c.host.meter.commanded {
+	if op.format >= record.FormatFullTextSettings && w.c.host.Meter.Commanded {
 		// An FTS5 command may have changed a setting, which FTS5 remembers even after a rollback. Force a
 		// reload of the schema, which makes FTS5 read the stored settings again.
 		w.schema = true
@@ -125,13 +126,13 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 		return nil
 	}
 	if op.quota == nil {
-		w.c.host.meter.counts = hiddenWork{commands: true}
+		w.c.host.Meter.Counts = engine.HiddenWork{Commands: true}
 		return nil
 	}
 	if s.rewritesTable() {
 		return op.quota.spend(quickSteps + 1)
 	}
-	w.c.host.meter.counts, err = w.hiddenWorkOf(s)
+	w.c.host.Meter.Counts, err = w.hiddenWorkOf(s)
 	return err
 }
 
@@ -161,15 +162,15 @@ func (w *writer) reportRefusal(o *Outcome) {
 // account charges the work of the finished statement s to the given budget. If a limit is exceeded, it
 // returns the error for that limit. Otherwise it returns err, the statement's own error.
 func (w *writer) account(s *statement, left *budget, err error) error {
-	meter := &w.c.host.meter
-	steps := s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + meter.steps + meter.hiddenSteps
+	meter := &w.c.host.Meter
+	steps := s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + meter.Steps + meter.HiddenSteps
 	if slow := left.quota.spend(steps); slow != nil {
 		return slow
 	}
 	if left.growthErr != nil {
 		return left.growthErr
 	}
-	if meter.steps > left.steps && w.format >= record.FormatMeterFirst {
+	if meter.Steps > left.steps && w.format >= record.FormatMeterFirst {
 		return errSteps
 	}
 	// Do not rely on err to report an exceeded limit, because a virtual table may have replaced or ignored
@@ -188,7 +189,7 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if err := w.checkGrowth(); err != nil && !w.approved {
 		return err
 	}
-	return left.spend(w.c.host.steps() + meter.steps)
+	return left.spend(w.c.host.Steps() + meter.Steps)
 }
 
 // clearOperands clears all columns of an EXPLAIN result except the address and the opcode. The operands

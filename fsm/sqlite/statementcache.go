@@ -23,7 +23,7 @@ const (
 // prepare returns a compiled statement for a client's text, from the cache if possible.
 func (c *conn) prepare(text []byte) (*statement, error) {
 	if s := c.cached[string(text)]; s != nil {
-		if c.host.keepsHistory || c.isPristine(s) {
+		if c.host.KeepsHistory || c.isPristine(s) {
 			return s, nil
 		}
 		delete(c.cached, s.SQL())
@@ -46,7 +46,7 @@ func (c *conn) prepare(text []byte) (*statement, error) {
 // isPristine reports whether s still has the program that was compiled without parameter values, and whether that
 // program is still valid.
 func (c *conn) isPristine(s *statement) bool {
-	return s.Status(sqlite3.STMTSTATUS_REPREPARE, false) == 0 && !c.host.isExpired(s.program)
+	return s.Status(sqlite3.STMTSTATUS_REPREPARE, false) == 0 && !c.host.IsExpired(s.program)
 }
 
 // release must be called after each use of a statement.
@@ -72,5 +72,5 @@ func (c *conn) clearCache() {
 // forgetPrograms ensures that every statement of a client or of a virtual table is compiled again before it runs.
 func (c *conn) forgetPrograms() {
 	c.clearCache()
-	c.host.expireModulePrograms()
+	c.host.ExpireModulePrograms()
 }

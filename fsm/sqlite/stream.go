@@ -77,12 +77,12 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	out.Head(columns, types)
 	c.db.SetInterrupt(left)
 	defer c.db.SetInterrupt(context.Background())
-	defer c.host.stopMeter()
+	defer c.host.StopMeter()
 	raw := make([]any, len(columns))
 	startPages := r.readers.walPages.Load()
 	for {
 		left.renew(time.Now())
-		c.host.meter.start(left.steps)
+		c.host.Meter.Start(left.steps)
 		if !s.Step() {
 			return s.Err()
 		}
@@ -90,7 +90,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 		if err != nil {
 			return err
 		}
-		if c.host.meter.steps > left.steps {
+		if c.host.Meter.Steps > left.steps {
 			return errSteps // A function call was skipped at the step limit, so the row may be wrong.
 		}
 		if r.readers.walPages.Load()-startPages > maxPinnedPages {
@@ -138,7 +138,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	}
 	c.scratch.unlimited = left.lifted && c.scratch.path != ""
 	defer func() { c.scratch.unlimited = false }()
-	c.host.seed = rand.Uint64()
+	c.host.Seed = rand.Uint64()
 	// Keep the authorizer active, because table-valued pragma functions are compiled only when they run.
 	c.authorizer.begin("")
 	defer c.authorizer.end()

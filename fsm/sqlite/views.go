@@ -11,7 +11,7 @@ import "github.com/ncruces/go-sqlite3"
 // the cache for all views in the same schema, so forgetViewColumns compiles a DROP without running it.
 func (w *writer) forgetViewColumns() error {
 	// Defensive mode would reject the DROP if the view is named like a shadow table.
-	defer w.c.host.suspend(flagDefensive)()
+	defer w.c.host.SuspendDefensive()()
 	schemas := []string{"main"}
 	if w.temporary {
 		schemas = append(schemas, tempSchema)

@@ -120,7 +120,7 @@ func (w *writer) tryConnect() error {
 	if err != nil {
 		return err
 	}
-	c.host.env.Xsqlite3_hard_heap_limit64(writerMemory)
+	c.host.SetHeapLimit(writerMemory)
 	c.authorizer.writer = true
 	if err := prepareDatabase(c, w.location.shrinking); err != nil {
 		return errors.Join(err, c.close())
@@ -129,31 +129,31 @@ func (w *writer) tryConnect() error {
 		w.pages = pages
 		return nil
 	})
-	c.host.written = func(page uint32) { w.uncommitted.Add(page - 1) }
+	c.host.Written = func(page uint32) { w.uncommitted.Add(page - 1) }
 	w.c, w.maxPages, w.log = c, 0, &changeLog{c: c}
 	w.keys, w.orphans = foreignKeys{}, nil
-	c.host.mayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
-	c.host.updated = w.log.digestUpdate
+	c.host.MayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
+	c.host.Updated = w.log.digestUpdate
 	return w.begin()
 }
 
 // begin begins the transaction of an entry, a rehearsal or a Lane.
 func (w *writer) begin() error {
-	if !w.c.host.keepsHistory {
+	if !w.c.host.KeepsHistory {
 		w.c.forgetPrograms()
 	}
 	if err := w.limitFileSize(); err != nil {
 		return err
 	}
 	err := w.c.exec(sqlBegin)
-	w.usedAtStart, w.exemptPages = w.c.host.usedPages(), 0
+	w.usedAtStart, w.exemptPages = w.c.host.UsedPages(), 0
 	return err
 }
 
 // checkGrowth returns an error if the tables have grown too much in this entry. Free
 // pages do not count: their number depends on the node.
 func (w *writer) checkGrowth() error {
-	if !w.exempting && w.c.host.usedPages()-w.usedAtStart-w.exemptPages > maxGrowth/pageSize {
+	if !w.exempting && w.c.host.UsedPages()-w.usedAtStart-w.exemptPages > maxGrowth/pageSize {
 		return errGrowth
 	}
 	return nil
@@ -188,7 +188,7 @@ func (w *writer) setMaxPages(limit int64) error {
 // commit makes the changes of the entry visible. The caller must call w.next afterwards.
 func (w *writer) commit() error {
 	w.forgetOperations()
-	w.c.host.clearViolations() // Each record has already checked its own foreign keys.
+	w.c.host.ClearViolations() // Each record has already checked its own foreign keys.
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func TestRetainedMemory(t *testing.T) {
 	commit(t, w)
 	exec("INSERT INTO t VALUES ('first')")
 	before := w.c
-	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // Pretend that most of the memory is in use.
+	w.c.host.SetHeapLimit(1 << 20) // Pretend that most of the memory is in use.
 	exec("INSERT INTO t SELECT max(a, b) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
 	if w.c == before {
 		t.Error("the connection had memory enough")
@@ -71,7 +71,7 @@ func TestRepetitionWithRetainedMemory(t *testing.T) {
 	exec("CREATE TABLE t(x NOT NULL)")
 	commit(t, w)
 	exec("INSERT INTO t SELECT length(max(a, b)) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
-	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // Pretend that most of the memory is in use.
+	w.c.host.SetHeapLimit(1 << 20) // Pretend that most of the memory is in use.
 	rollback := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT OR ROLLBACK INTO t VALUES (NULL)")}}}
 	if _, refusal, err := w.exec(operation{x: &rollback}); refusal == nil || err != nil {
 		t.Fatal(refusal, err)
@@ -99,14 +99,14 @@ func TestGrowthWithFreePages(t *testing.T) {
 			"INSERT INTO t(x) SELECT x || x FROM t",
 		} {
 			exec(sql)
-			pages = append(pages, w.c.host.usedPages()-w.usedAtStart)
+			pages = append(pages, w.c.host.UsedPages()-w.usedAtStart)
 			all, err := w.c.queryRow("PRAGMA page_count")
 			if err != nil {
 				t.Fatal(err)
 			}
 			count := all[0].(int64)
 			free, err := w.c.queryRow("PRAGMA freelist_count")
-			if used := w.c.host.usedPages(); err != nil || used != count-free[0].(int64) {
+			if used := w.c.host.UsedPages(); err != nil || used != count-free[0].(int64) {
 				t.Errorf("%d pages are used, not %d; %v", count-free[0].(int64), used, err)
 			}
 			commit(t, w)

@@ -1,4 +1,4 @@
-package sqlite
+package engine
 
 import (
 	"encoding/binary"
@@ -12,7 +12,6 @@ import (
 // of the local processor.
 
 const (
-	scoreWeights   = 16   // the offset of Fts5Bm25Data.aIDF
 	minScoreWeight = 1e-6 // bm25's weight for a phrase that occurs in at least half of the rows
 
 	polygonHeader = 4 // the number of bytes before the coordinates of a Geopoly blob
@@ -28,7 +27,7 @@ type phraseCounts struct {
 // portableScores wraps the functions of FTS5's extension API with which bm25() counts the rows, counts the matches of
 // each phrase, and saves the resulting weights. The last wrapper computes the weights again with a portable
 // logarithm. No other auxiliary function uses these three functions. portableScores returns nil for other functions.
-func (h *host) portableScores(name string, entry any) any {
+func (h *Host) portableScores(name string, entry any) any {
 	counts := &h.phraseCounts
 	if call, ok := entry.(func(int32, int32) int32); ok && name == "_fts5ApiRowCount" {
 		return func(cursor, out int32) int32 {
@@ -46,7 +45,7 @@ func (h *host) portableScores(name string, entry any) any {
 	}
 	if call, ok := entry.(func(int32, int32, int32) int32); ok && name == "_fts5ApiSetAuxdata" {
 		return func(cursor, data, destructor int32) int32 {
-			if !h.nativeFloats {
+			if !h.NativeFloats {
 				h.putWeights(h.get32(uint32(data) + scoreWeights))
 			}
 			return call(cursor, data, destructor)
@@ -56,7 +55,7 @@ func (h *host) portableScores(name string, entry any) any {
 }
 
 // putWeights stores the inverse document frequency of each phrase in the array at the given address.
-func (h *host) putWeights(array uint32) {
+func (h *Host) putWeights(array uint32) {
 	for i, matches := range h.phraseCounts.matches {
 		odds := (float64(h.phraseCounts.rows-matches) + 0.5) / (float64(matches) + 0.5)
 		weight := sqlmath.Ln(odds)
@@ -69,14 +68,14 @@ func (h *host) putWeights(array uint32) {
 
 // portablePolygons wraps the functions of Geopoly that compute coordinates, so that they represent every NaN by the
 // same bits. It returns nil for other functions.
-func (h *host) portablePolygons(name string, entry any) any {
+func (h *Host) portablePolygons(name string, entry any) any {
 	call, ok := entry.(func(int32, int32, int32))
 	if !ok || name != "_geopolyXformFunc" && name != "_geopolyRegularFunc" {
 		return nil
 	}
 	return func(ctx, n, args int32) {
 		call(ctx, n, args)
-		if h.nativeFloats {
+		if h.NativeFloats {
 			return
 		}
 		polygon := h.valueAt(h.get32(uint32(ctx) + contextResult)).Bytes

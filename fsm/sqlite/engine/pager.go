@@ -1,9 +1,11 @@
-package sqlite
+package engine
 
 import (
 	"unsafe"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
 // This build of SQLite lacks the virtual table sqlite_dbpage, so this file calls the underlying pager
@@ -18,12 +20,9 @@ func pagerWrite(engine unsafe.Pointer, page int32) int32
 //go:linkname pagerRelease github.com/ncruces/go-sqlite3-wasm/v6.(*Module)._sqlite3PagerUnref
 func pagerRelease(engine unsafe.Pointer, page int32)
 
-// cachedData is the offset of PgHdr.pData.
-const cachedData = 4
-
-// withPage calls fn with the content of a page, without its checksum. A write transaction must be open. If write is
+// WithPage calls fn with the content of a page, without its checksum. A write transaction must be open. If write is
 // set, fn may change the page as part of that transaction. fn must neither retain the page nor call the engine.
-func (h *host) withPage(number uint32, write bool, fn func(page []byte)) error {
+func (h *Host) WithPage(number uint32, write bool, fn func(page []byte)) error {
 	out := h.env.Xsqlite3_malloc(4)
 	if out == 0 {
 		return sqlite3.NOMEM
@@ -40,6 +39,16 @@ func (h *host) withPage(number uint32, write bool, fn func(page []byte)) error {
 			return sqlite3.ExtendedErrorCode(rc)
 		}
 	}
-	fn(h.env.Memory.Buf[h.get32(page+cachedData):][:pageSize-8])
+	fn(h.env.Memory.Buf[h.get32(page+cachedData):][:dbfile.PageSize-8])
 	return nil
+}
+
+// UsedPages returns how many pages of the database are in use. It must be called within
+// a transaction.
+func (h *Host) UsedPages() int64 {
+	at := h.follow(dbDatabases, databaseTree, treeShared, sharedPage1, pageData)
+	if at == 0 {
+		return 0 // there is no transaction
+	}
+	return dbfile.UsedPages(h.env.Memory.Buf[at:])
 }

@@ -1,23 +1,13 @@
-package sqlite
+package engine
 
-import (
-	"reflect"
-	"runtime"
-	"strings"
-)
-
-// resultInterrupt is SQLITE_INTERRUPT. A wrapper returns it instead of calling the wrapped method when a
-// limit is reached.
-const resultInterrupt = 9
-
-// wrapFunctions wraps SQL functions and the methods of virtual tables in the engine's function table, so that the
+// WrapFunctions wraps SQL functions and the methods of virtual tables in the engine's function table, so that the
 // host can count their work, observe their writes, and hide what differs between connections.
-func (h *host) wrapFunctions() {
+func (h *Host) WrapFunctions() {
 	wrappers := []func(name string, entry any) any{
 		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics, h.checkingRecursion,
 		h.portableScores, h.portablePolygons,
 	}
-	h.stopMeter()
+	h.StopMeter()
 	table := *h.env.X__indirect_function_table()
 	for i, entry := range table {
 		name := functionName(entry)
@@ -32,23 +22,9 @@ func (h *host) wrapFunctions() {
 	}
 }
 
-// functionName returns the C name of an engine function, prefixed with an underscore.
-func functionName(entry any) string {
-	if entry == nil || reflect.TypeOf(entry).Kind() != reflect.Func {
-		return ""
-	}
-	return functionAt(reflect.ValueOf(entry).Pointer())
-}
-
-// functionAt is like functionName, but takes the address of an instruction in the function.
-func functionAt(pc uintptr) string {
-	name := runtime.FuncForPC(pc).Name()
-	return strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "-fm")
-}
-
 // metered wraps an element of the engine's function table so that the function's work is counted. It returns
 // nil if the function needs no wrapper.
-func (h *host) metered(name string, entry any) any {
+func (h *Host) metered(name string, entry any) any {
 	switch call := entry.(type) {
 	case func(int32, int32, int32):
 		if isFunction(name) {
@@ -59,7 +35,7 @@ func (h *host) metered(name string, entry any) any {
 		case "_groupConcatValue", "_jsonArrayValue", "_jsonObjectValue":
 			return func(ctx int32) {
 				call(ctx)
-				h.spend(h.resultOf(ctx) / writtenPerStep)
+				h.Spend(h.resultOf(ctx) / WrittenPerStep)
 			}
 		}
 	case func(int32, int32, int32) int32:
@@ -67,14 +43,14 @@ func (h *host) metered(name string, entry any) any {
 		case "_jsonEachColumn", "_fts5ColumnMethod":
 			return func(cursor, ctx, column int32) int32 {
 				rc := call(cursor, ctx, column)
-				h.spend(h.resultOf(ctx) / writtenPerStep)
+				h.Spend(h.resultOf(ctx) / WrittenPerStep)
 				return rc
 			}
 		}
 	case func(int32, int32, int32, int32) int32:
 		if name == "_fts5UpdateMethod" {
 			return func(tab, n, args, row int32) int32 {
-				if _, _, total := h.lengthsOf(n, args); !h.spend(total / wordsPerStep) {
+				if _, _, total := h.lengthsOf(n, args); !h.Spend(total / wordsPerStep) {
 					return resultInterrupt
 				}
 				return call(tab, n, args, row)
@@ -84,7 +60,7 @@ func (h *host) metered(name string, entry any) any {
 		switch name {
 		case "_jsonEachFilter", "_fts5FilterMethod":
 			return func(cursor, plan, text, n, args int32) int32 {
-				if _, _, total := h.lengthsOf(n, args); !h.spend(total / bytesPerStep) {
+				if _, _, total := h.lengthsOf(n, args); !h.Spend(total / BytesPerStep) {
 					return resultInterrupt
 				}
 				return call(cursor, plan, text, n, args)
@@ -94,7 +70,7 @@ func (h *host) metered(name string, entry any) any {
 	return nil
 }
 
-func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any {
+func (h *Host) meteredFunction(name string, call func(int32, int32, int32)) any {
 	match := name == "_likeFunc" || name == "_re_sql_func"
 	// An R*Tree calls length() when a connection first uses it. That call must not be counted, because
 	// nodes open their connections at different times and would arrive at different costs.
@@ -102,34 +78,34 @@ func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any 
 	pairs := pairsPerStep(name)
 	moves := name == "_groupConcatInverse"
 	return func(ctx, n, args int32) {
-		if connects && h.meter.counts.virtual && !h.inOutermostStatement() {
+		if connects && h.Meter.Counts.Virtual && !h.InOutermostStatement() {
 			call(ctx, n, args)
 			return
 		}
 		first, second, total := h.lengthsOf(n, args)
-		steps := total / bytesPerStep
+		steps := total / BytesPerStep
 		switch {
 		case match:
-			pattern := min(first, maxPattern)
+			pattern := min(first, h.limits.Pattern)
 			steps += second * pattern * pattern / matchesPerStep
 		case pairs > 0:
 			steps += first * max(0, second-shortPair) / pairs
 		case moves:
-			steps += h.accumulatedLength(ctx) / movedPerStep
+			steps += h.accumulatedLength(ctx) / MovedPerStep
 		}
-		if !h.spend(steps) {
+		if !h.Spend(steps) {
 			// Skipping the call yields NULL, which is harmless because the statement has been interrupted.
 			return
 		}
 		call(ctx, n, args)
-		h.spend(h.resultOf(ctx) / writtenPerStep)
+		h.Spend(h.resultOf(ctx) / WrittenPerStep)
 	}
 }
 
-// spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
-func (h *host) spend(steps int) bool {
-	h.meter.steps += steps
-	if h.meter.steps+h.meter.hiddenSteps <= h.meter.limit {
+// Spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
+func (h *Host) Spend(steps int) bool {
+	h.Meter.Steps += steps
+	if h.Meter.Steps+h.Meter.HiddenSteps <= h.Meter.limit {
 		return true
 	}
 	h.env.Xsqlite3_interrupt(h.db)

@@ -1,4 +1,4 @@
-package sqlite
+package engine
 
 import (
 	"errors"
@@ -12,24 +12,23 @@ import (
 // and keeps them afterwards. That moment differs between nodes, for example after a restart. This file keeps the
 // results of records independent of it.
 
-// Offsets and constants of the engine and of the R*Tree module.
-const (
-	programExpired   = 152     // Vdbe.expired, in the lowest two bits
-	rtreeRows        = 56      // Rtree.nRowEst
-	rtreeDefaultRows = 1 << 20 // RTREE_DEFAULT_ROWEST
-)
-
-// registerModules adds FTS5 and the R*Tree to the connection. It uses a fixed random seed, because FTS5 draws a
+// RegisterModules adds FTS5 and the R*Tree to the connection. It uses a fixed random seed, because FTS5 draws a
 // random prefix for the values of fts5_locale(), and that prefix has to be the same in all connections.
-func (c *conn) registerModules() error {
-	defer c.host.shareGenerator(0)()
-	c.host.modulePrograms = map[uint32]bool{}
-	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(&moduleEnv{ExtEnv: env, c: c}) }
-	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(&moduleEnv{ExtEnv: env, c: c}) }
+//
+// While h.HidesFirstUse is set, a virtual table calls suspendClient before it compiles an internal statement, and
+// resume afterwards.
+func (h *Host) RegisterModules(db *sqlite3.Conn, suspendClient func() (resume func())) error {
+	defer h.ShareGenerator(0)()
+	h.modulePrograms = map[Program]bool{}
+	hooked := func(env *sqlite3.ExtEnv) *moduleEnv {
+		return &moduleEnv{ExtEnv: env, h: h, suspendClient: suspendClient}
+	}
+	newFullText := func(env *sqlite3.ExtEnv) *fts5.Module { return fts5.New(hooked(env)) }
+	newRTree := func(env *sqlite3.ExtEnv) *rtree.Module { return rtree.New(hooked(env)) }
 	//nolint:staticcheck // The replacement of ExtensionInit needs generic methods.
 	return errors.Join(
-		sqlite3.ExtensionInit(c.db, newFullText, fts5.DylinkInfo),
-		sqlite3.ExtensionInit(c.db, newRTree, rtree.DylinkInfo),
+		sqlite3.ExtensionInit(db, newFullText, fts5.DylinkInfo),
+		sqlite3.ExtensionInit(db, newRTree, rtree.DylinkInfo),
 	)
 }
 
@@ -37,7 +36,8 @@ func (c *conn) registerModules() error {
 type moduleEnv struct {
 	*sqlite3.ExtEnv
 	fullTextCallbacks // always nil
-	c                 *conn
+	h                 *Host
+	suspendClient     func() (resume func())
 }
 
 // fullTextCallbacks are the functions through which FTS5 calls tokenizers and auxiliary functions that are written
@@ -52,8 +52,8 @@ type fullTextCallbacks interface {
 // Xsqlite3_prepare_v2 compiles an internal statement that a virtual table uses once, for example to read its
 // settings.
 func (e *moduleEnv) Xsqlite3_prepare_v2(db, sql, length, out, tail int32) int32 {
-	if e.c.host.hidesFirstUse {
-		defer e.c.authorizer.suspendClient()()
+	if e.h.HidesFirstUse {
+		defer e.suspendClient()()
 	}
 	return e.ExtEnv.Xsqlite3_prepare_v2(db, sql, length, out, tail)
 }
@@ -65,19 +65,19 @@ func (e *moduleEnv) Xsqlite3_prepare_v2(db, sql, length, out, tail int32) int32 
 // without foreign keys. If it writes, it is marked as expired, so that SQLite compiles it again, with foreign keys,
 // before running it.
 func (e *moduleEnv) Xsqlite3_prepare_v3(db, sql, length, flags, out, tail int32) int32 {
-	h := &e.c.host
-	if h.hidesFirstUse {
-		defer e.c.authorizer.suspendClient()()
+	h := e.h
+	if h.HidesFirstUse {
+		defer e.suspendClient()()
 		defer h.suspend(flagForeignKeys)()
 	}
 	plans := h.fullTextPlans
 	code := e.ExtEnv.Xsqlite3_prepare_v3(db, sql, length, flags, out, tail)
-	program := h.get32(uint32(out))
+	program := Program(h.get32(uint32(out)))
 	if program == 0 {
 		return code
 	}
 	h.modulePrograms[program] = h.fullTextPlans != plans
-	if h.hidesFirstUse && e.Xsqlite3_stmt_readonly(int32(program)) == 0 {
+	if h.HidesFirstUse && e.Xsqlite3_stmt_readonly(int32(program)) == 0 {
 		h.expire(program)
 	}
 	return code
@@ -85,21 +85,17 @@ func (e *moduleEnv) Xsqlite3_prepare_v3(db, sql, length, flags, out, tail int32)
 
 // Xsqlite3_finalize frees an internal statement of a virtual table.
 func (e *moduleEnv) Xsqlite3_finalize(program int32) int32 {
-	delete(e.c.host.modulePrograms, uint32(program))
+	delete(e.h.modulePrograms, Program(program))
 	return e.ExtEnv.Xsqlite3_finalize(program)
 }
 
-// expire makes SQLite compile the statement at the given address again before its next run.
-func (h *host) expire(program uint32) {
-	h.put32(program+programExpired, h.get32(program+programExpired)|1)
-}
+// HasModulePrograms reports whether any virtual table keeps a compiled statement.
+func (h *Host) HasModulePrograms() bool { return len(h.modulePrograms) > 0 }
 
-func (h *host) isExpired(program uint32) bool { return h.get32(program+programExpired)&3 != 0 }
-
-// expireModulePrograms expires the statements that virtual tables keep. It must be called when the rules for
+// ExpireModulePrograms expires the statements that virtual tables keep. It must be called when the rules for
 // compiling statements change, so that a record never runs a statement that was compiled for a query or for
 // another record format. No statement may be running.
-func (h *host) expireModulePrograms() {
+func (h *Host) ExpireModulePrograms() {
 	for program := range h.modulePrograms {
 		h.expire(program)
 	}
@@ -108,17 +104,58 @@ func (h *host) expireModulePrograms() {
 // hidingStatistics wraps the method that tells the query planner the cost of searching an R*Tree, so that the
 // method ignores the results of ANALYZE. It returns nil for other functions. The cost decides the order of a join,
 // and thereby the order of its rows.
-func (h *host) hidingStatistics(name string, entry any) any {
+func (h *Host) hidingStatistics(name string, entry any) any {
 	call, ok := entry.(func(int32, int32) int32)
 	if !ok || name != "_rtreeBestIndex" {
 		return nil
 	}
 	return func(table, plan int32) int32 {
-		if h.hidesFirstUse {
+		if h.HidesFirstUse {
 			estimate := h.get64(table + rtreeRows)
 			h.put64(table+rtreeRows, rtreeDefaultRows)
 			defer h.put64(table+rtreeRows, estimate)
 		}
 		return call(table, plan)
+	}
+}
+
+// hidingCounters wraps the FTS5 methods that expose per-connection counters, which differ between nodes. It
+// returns nil for other functions. There are two such counters: the hidden column that is named after the
+// table returns the cursor's serial number, and the query '*reads' returns the number of pages read.
+func (h *Host) hidingCounters(name string, entry any) any {
+	if call, ok := entry.(func(int32, int32) int32); ok && name == "_fts5OpenMethod" {
+		return func(table, out int32) int32 {
+			global := h.get32(uint32(table) + tableGlobal)
+			if h.HidesCounters && h.get32(global+globalCursors) == 0 {
+				h.put64(int32(global+globalNextID), 0)
+			}
+			return call(table, out)
+		}
+	}
+	if call, ok := entry.(func(int32, int32, int32, int32, int32) int32); ok && name == "_fts5FilterMethod" {
+		return func(cursor, plan, text, n, args int32) int32 {
+			rc := call(cursor, plan, text, n, args)
+			if h.HidesCounters && h.get32(uint32(cursor)+cursorPlan) == planSpecial {
+				h.put64(cursor+cursorSpecial, 0)
+			}
+			return rc
+		}
+	}
+	return nil
+}
+
+// reportingUpdates wraps the xUpdate method of a virtual table so that it calls h.Updated. It returns nil
+// for other functions. Observing the shadow tables instead would not work, because the writes to them
+// depend on caches.
+func (h *Host) reportingUpdates(name string, entry any) any {
+	call, ok := entry.(func(int32, int32, int32, int32) int32)
+	if !ok || name != "_fts5UpdateMethod" && name != "_rtreeUpdate" && name != "_geopolyUpdate" {
+		return nil
+	}
+	return func(table, n, args, row int32) int32 {
+		if h.Updated != nil {
+			h.Updated(Arguments{h, n, args})
+		}
+		return call(table, n, args, row)
 	}
 }

@@ -1,4 +1,4 @@
-package sqlite
+package engine
 
 import (
 	"crypto/rand"
@@ -17,19 +17,8 @@ import (
 //
 // The host therefore makes the generator ask for a new key for each number, and chooses the key by the purpose.
 
-// Addresses and offsets of the engine.
-const (
-	randomSeed    = 161688 // sqlite3Config.iPrngSeed; zero makes the generator ask the VFS for its key
-	vfsRandomness = 56     // sqlite3_vfs.xRandomness
-	generatorKey  = 16     // the key in sqlite3PrngType, whose first word is zero until the generator has a key
-
-	// These local variables of sqlite3ColumnsFromExprList are relative to the stack pointer of sqlite3_randomness.
-	localColumns = 64 + 32 // ht.count, the number of columns that have been named
-	localSuffix  = 64 + 44 // cnt, the suffix that was tried last
-)
-
 // hookRandomness replaces the source of the generator's keys. It returns false if that source has an unexpected type.
-func (h *host) hookRandomness(vfs uint32) bool {
+func (h *Host) hookRandomness(vfs uint32) bool {
 	type randomnessFunc = func(vfs, n, out int32) int32
 	h.resetGenerator(0)
 	return wrap(h, vfs+vfsRandomness, func(randomnessFunc) randomnessFunc {
@@ -44,7 +33,7 @@ func (h *host) hookRandomness(vfs uint32) bool {
 }
 
 // fillKey computes the key of the random number that the named function of the engine is drawing.
-func (h *host) fillKey(key []byte, caller string) {
+func (h *Host) fillKey(key []byte, caller string) {
 	switch caller {
 	case "_sqlite3VdbeExec":
 		h.fill(key)
@@ -58,38 +47,38 @@ func (h *host) fillKey(key []byte, caller string) {
 	}
 }
 
-// shareGenerator makes the engine draw the numbers for all purposes from one sequence with the given seed, until
+// ShareGenerator makes the engine draw the numbers for all purposes from one sequence with the given seed, until
 // restore is called. Records before record.FormatSeparateRandomness run that way.
-func (h *host) shareGenerator(seed uint64) (restore func()) {
+func (h *Host) ShareGenerator(seed uint64) (restore func()) {
 	h.resetGenerator(uint32(seed) | 1)
 	return func() { h.resetGenerator(0) }
 }
 
-func (h *host) resetGenerator(seed uint32) {
+func (h *Host) resetGenerator(seed uint32) {
 	h.put32(randomSeed, seed)
 	h.env.Xsqlite3_randomness(0, 0)
 }
 
 // engineRandom returns the first number of the engine's sequence for the given seed.
-func (h *host) engineRandom(seed uint64) uint32 {
+func (h *Host) engineRandom(seed uint64) uint32 {
 	out := h.env.Xsqlite3_malloc(4)
 	defer h.env.Xsqlite3_free(out)
-	defer h.shareGenerator(seed)()
+	defer h.ShareGenerator(seed)()
 	h.env.Xsqlite3_randomness(4, out)
 	return h.get32(uint32(out))
 }
 
 // random returns a random number (SplitMix64).
-func (h *host) random() uint64 {
-	h.draws++
-	h.seed += 0x9e3779b97f4a7c15
-	z := h.seed
+func (h *Host) random() uint64 {
+	h.Draws++
+	h.Seed += 0x9e3779b97f4a7c15
+	z := h.Seed
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	return z ^ z>>31
 }
 
-func (h *host) fill(b []byte) {
+func (h *Host) fill(b []byte) {
 	var word [8]byte
 	for len(b) > 0 {
 		binary.LittleEndian.PutUint64(word[:], h.random())

@@ -1,4 +1,4 @@
-package sqlite
+package engine
 
 import (
 	"cmp"
@@ -9,28 +9,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
-// Offsets in sqlite3_vfs and sqlite3_io_methods, which are part of SQLite's interface.
-const (
-	vfsOpen = 24
-
-	methodRead     = 8
-	methodWrite    = 12
-	methodTruncate = 16
-	methodSync     = 20
-	methodFileSize = 24
-	methodShmMap   = 52
-	methodUnfetch  = 72
-)
-
 // hookFiles wraps the VFS methods with which the engine opens, reads and writes files, so that their first
-// error is recorded in h.ioErr. It returns false if a method has an unexpected type. All files of a
+// error is recorded in h.IOErr. It returns false if a method has an unexpected type. All files of a
 // connection share these methods.
 //
 // The wrapper of xWrite also reports the written pages, whose numbers it takes from the WAL frame headers.
 //
 // xUnfetch becomes a no-op. No file is memory-mapped, but the driver's implementation fails on files with
 // page checksums when a connection moves pages that another connection has written.
-func (h *host) hookFiles(vfs uint32) bool {
+func (h *Host) hookFiles(vfs uint32) bool {
 	file := h.pointer(h.db, fcntlFilePointer)
 	if file == 0 || h.get32(file) == 0 {
 		return true // SQLite's own in-memory database has no methods
@@ -51,14 +38,14 @@ func (h *host) hookFiles(vfs uint32) bool {
 		return func(vfs, name, file, flags, out int32) int32 { return h.saveError(call(vfs, name, file, flags, out)) }
 	}) && wrap(h, methods+methodRead, func(call transferFunc) transferFunc {
 		return func(file, data, n int32, offset int64) int32 {
-			if h.mayAccess != nil && !h.mayAccess(int(n), false) {
+			if h.MayAccess != nil && !h.MayAccess(int(n), false) {
 				return resultInterrupt
 			}
 			return h.saveError(call(file, data, n, offset))
 		}
 	}) && wrap(h, methods+methodWrite, func(call transferFunc) transferFunc {
 		return func(file, data, n int32, offset int64) int32 {
-			if h.mayAccess != nil && !h.mayAccess(int(n), true) {
+			if h.MayAccess != nil && !h.MayAccess(int(n), true) {
 				return resultInterrupt
 			}
 			h.noteWrite(data, n)
@@ -79,36 +66,24 @@ func (h *host) hookFiles(vfs uint32) bool {
 	})
 }
 
-// wrap replaces an engine function with the result of calling wrapper on it. The parameter pointer is the
-// address of a C function pointer to that function. wrap ignores a null function pointer, and returns false
-// if the function does not have the type F.
-func wrap[F any](h *host, pointer uint32, wrapper func(F) F) bool {
-	table, index := *h.env.X__indirect_function_table(), h.get32(pointer)
-	call, ok := table[index].(F)
-	if ok {
-		table[index] = wrapper(call)
-	}
-	return ok || index == 0
-}
-
 // noteWrite is called before n bytes at data are written to a file.
-func (h *host) noteWrite(data, n int32) {
-	if n == dbfile.FrameHeader && h.written != nil {
-		h.written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
+func (h *Host) noteWrite(data, n int32) {
+	if n == dbfile.FrameHeader && h.Written != nil {
+		h.Written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
 	}
-	if h.beforeWrite != nil {
-		h.beforeWrite(int(n))
+	if h.BeforeWrite != nil {
+		h.BeforeWrite(int(n))
 	}
 }
 
-// saveError records rc, the result code of a file method, in h.ioErr if it is the first I/O error. It
+// saveError records rc, the result code of a file method, in h.IOErr if it is the first I/O error. It
 // returns rc unchanged.
-func (h *host) saveError(rc int32) int32 {
+func (h *Host) saveError(rc int32) int32 {
 	switch code := sqlite3.ExtendedErrorCode(rc); code {
 	case 0, sqlite3.IOERR_SHORT_READ, sqlite3.BUSY.ExtendedCode(): // SQLite handles these codes itself.
 	case sqlite3.NOLFS.ExtendedCode(): // This code reports a limit, not an I/O error; see scratch.reserve.
 	default:
-		h.ioErr = cmp.Or(h.ioErr, h.env.SysError, error(code))
+		h.IOErr = cmp.Or(h.IOErr, h.env.SysError, error(code))
 	}
 	return rc
 }

@@ -1,0 +1,51 @@
+package engine
+
+// SetChanges sets the result of changes(), for which SQLite has no API.
+func (h *Host) SetChanges(n int64) { h.put64(h.db+lastChanges, uint64(n)) }
+
+// clearInterrupt resets the flag that sqlite3_interrupt sets. SQLite resets it only when no statement is
+// active, but an R*Tree keeps an internal statement active.
+func (h *Host) clearInterrupt() { h.put32(uint32(h.db)+dbInterrupted, 0) }
+
+// IsDoomed reports whether SQLite refuses to commit the transaction, as it does after any statement
+// has failed with CORRUPT.
+func (h *Host) IsDoomed() bool { return h.get64(h.db+dbFlags)&flagDoomed != 0 }
+
+// Violations returns SQLite's two counts of foreign key violations. The first count covers the constraints
+// that are declared as deferred. The second covers the constraints that PRAGMA defer_foreign_keys has
+// deferred.
+func (h *Host) Violations() (deferred, postponed int64) {
+	return int64(h.get64(h.db + dbDeferred)), int64(h.get64(h.db + dbPostponed))
+}
+
+// ClearViolations sets both counts of Violations to zero.
+func (h *Host) ClearViolations() {
+	h.put64(h.db+dbDeferred, 0)
+	h.put64(h.db+dbPostponed, 0)
+}
+
+// suspend clears a connection flag until resume is called, which affects the statements that are compiled
+// in between. Unlike SQLite's API, it does not invalidate the statements that are already compiled.
+func (h *Host) suspend(flag uint32) (resume func()) {
+	at := uint32(h.db) + dbFlags
+	before := h.get32(at) & flag
+	h.put32(at, h.get32(at)&^flag)
+	return func() { h.put32(at, h.get32(at)|before) }
+}
+
+// SuspendForeignKeys makes SQLite compile statements without foreign keys until resume is called. Statements that are
+// already compiled remain valid.
+func (h *Host) SuspendForeignKeys() (resume func()) { return h.suspend(flagForeignKeys) }
+
+// SuspendDefensive is like SuspendForeignKeys, but turns off SQLITE_DBCONFIG_DEFENSIVE.
+func (h *Host) SuspendDefensive() (resume func()) { return h.suspend(flagDefensive) }
+
+// SetHeapLimit limits the memory that SQLite may allocate for the connection.
+func (h *Host) SetHeapLimit(bytes int64) { h.env.Xsqlite3_hard_heap_limit64(bytes) }
+
+// Memory returns how many bytes the engine holds, not counting its stack.
+func (h *Host) Memory() int64 { return int64(len(h.env.Buf)) - StackSpace }
+
+// Free closes the files of the connection and frees its memory without calling the engine, which may have failed.
+// Neither h nor the connection may run anything afterwards.
+func (h *Host) Free() error { return h.env.Close() }

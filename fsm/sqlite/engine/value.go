@@ -1,0 +1,86 @@
+package engine
+
+import (
+	"encoding/binary"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// Arguments are the arguments of a call within the engine. They are valid only during that call.
+type Arguments struct {
+	h        *Host
+	n, array int32
+}
+
+// Len returns the number of arguments.
+func (a Arguments) Len() int { return int(a.n) }
+
+// At returns the argument with the zero-based index i, without copying its bytes. It returns a text as a blob, and
+// omits the trailing zeros of a zeroblob.
+func (a Arguments) At(i int) record.SQLValue {
+	return a.h.valueAt(a.h.get32(uint32(a.array) + 4*uint32(i)))
+}
+
+// valueAt returns the value at the given address, in the form that Arguments.At describes.
+func (h *Host) valueAt(value uint32) record.SQLValue {
+	switch sqlite3.Datatype(h.env.Xsqlite3_value_type(int32(value))) {
+	case sqlite3.INTEGER:
+		return record.SQLValue{Type: record.SQLInteger, Int: h.env.Xsqlite3_value_int64(int32(value))}
+	case sqlite3.FLOAT:
+		return record.SQLValue{Type: record.SQLReal, Real: h.env.Xsqlite3_value_double(int32(value))}
+	case sqlite3.TEXT, sqlite3.BLOB:
+		start, length := h.get32(value+valueBytes), h.get32(value+valueLength)
+		return record.SQLValue{Type: record.SQLBlob, Bytes: h.env.Buf[start : start+length]}
+	default:
+		return record.SQLValue{}
+	}
+}
+
+// lengthOf returns the size in bytes of the value at the given address, or 0 for a number.
+func (h *Host) lengthOf(value uint32) int {
+	flags := binary.LittleEndian.Uint16(h.env.Memory.Buf[value+valueFlags:])
+	length := 0
+	if flags&(valueText|valueBlob) != 0 {
+		length = int(h.get32(value + valueLength))
+	}
+	if flags&valueWithZeros != 0 {
+		length += int(h.get32(value + valueZeros))
+	}
+	return length
+}
+
+// lengthsOf returns the size of the first value, the size of the second value, and the total size of the n
+// values at args.
+func (h *Host) lengthsOf(n, args int32) (first, second, total int) {
+	for i := range uint32(n) {
+		length := h.lengthOf(h.get32(uint32(args) + 4*i))
+		total += length
+		switch i {
+		case 0:
+			first = length
+		case 1:
+			second = length
+		}
+	}
+	return first, second, total
+}
+
+// resultOf returns the size of a function's result.
+func (h *Host) resultOf(ctx int32) int {
+	if result := h.get32(uint32(ctx) + contextResult); result != 0 {
+		return h.lengthOf(result)
+	}
+	return 0
+}
+
+// accumulatedLength returns the size of the text that group_concat has accumulated.
+func (h *Host) accumulatedLength(ctx int32) int {
+	if aggregate := h.get32(uint32(ctx) + contextAggregate); aggregate != 0 {
+		if text := h.get32(aggregate + valueBytes); text != 0 {
+			return int(h.get32(text + accumulatorLength))
+		}
+	}
+	return 0
+}
