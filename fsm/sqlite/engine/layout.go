@@ -1,6 +1,7 @@
 package engine
 
-// This file holds every number that is private to one build of SQLite. Pointers have 4 bytes.
+// This file holds every number that is private to one build of SQLite. Pointers have 4 bytes. Each constant needs a
+// probe in TestLayout, which names the constant if it is wrong.
 
 // These are the addresses of global variables.
 const (
