@@ -484,8 +484,8 @@ var mutations = []mutation{
 		name:   "stale-plans",
 		breaks: "a query is planned for its own parameters",
 		file:   "fsm/sqlite/statementcache.go",
-		old:    "c.host.KeepsHistory || c.isPristine(s)",
-		new:    "!c.authorizer.writer || c.isPristine(s)",
+		old:    "k.c.host.KeepsHistory || k.isPristine(s)",
+		new:    "!k.c.authorizer.writer || k.isPristine(s)",
 		by:     applications, says: "but sqlite3 returns",
 	},
 	{

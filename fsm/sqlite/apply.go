@@ -156,7 +156,7 @@ func (s *Store) Commit(index uint64) error {
 				s.readers.schemaChanges.Add(1)
 			}
 			s.committed = true
-			s.uncopied.Store(int64(len(s.w.chunks)))
+			s.uncopied.Store(int64(len(s.w.dirty.chunks)))
 		}
 		s.at = e.at
 		*e = entry{results: reuse(e.results)}

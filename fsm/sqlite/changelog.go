@@ -84,7 +84,7 @@ func (l *changeLog) invalidate() {
 // captured. Records before record.FormatSQLKeys keep the cache, and their events do lack those rows.
 func (l *changeLog) forgetStatements() {
 	if l.keyed {
-		l.c.clearCache()
+		l.c.statements.clear()
 	}
 }
 
@@ -144,7 +144,7 @@ func (l *changeLog) prepare(sql []byte, mayTruncate bool) (s *statement, err err
 		s, err = l.prepareTruncate(string(sql))
 	}
 	if s == nil && err == nil {
-		s, err = l.c.prepare(sql)
+		s, err = l.c.statements.prepare(sql)
 	}
 	if err == nil {
 		l.mayWrite, l.alters = s.writes, s.alters

@@ -1,18 +1,14 @@
 package sqlite
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/sqlmath"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // busyTimeout is how long a connection waits for a lock that is held by another program, or by a
@@ -20,8 +16,8 @@ import (
 // includes a reconnect of the writer while no other connection is open.
 const busyTimeout = 10 * time.Second
 
-// conn is a connection to the database. The rest of the package uses the engine only
-// through it. It is used by one goroutine at a time.
+// conn is a configured connection to the database, which compiles and runs statements. It leaves transactions to its
+// owner, and SQLite's internals to its host. It is used by one goroutine at a time.
 type conn struct {
 	abandoned bool // true once the engine is freed; only abandon and close may then be called
 
@@ -33,8 +29,8 @@ type conn struct {
 	catalog    catalog
 	cacheBytes int64                    // the size of the page cache, if resizeCache has set it
 	own        map[string]*sqlite3.Stmt // internal statements, by text
-	cached     map[string]*statement    // client statements, by text
-	changes    int64                    // total changes of the connection when the current record began
+	statements statementCache
+	changes    int64 // total changes of the connection when the current record began
 	// suspect is true if SQLite has logged that a page is malformed. conn.refusal then checks whether the
 	// file is really damaged.
 	suspect bool
@@ -42,27 +38,6 @@ type conn struct {
 	// schemaChanges is the value that readers.schemaChanges had when this read connection last loaded the
 	// schema.
 	schemaChanges uint64
-}
-
-// statement is a compiled client statement.
-type statement struct {
-	*sqlite3.Stmt
-	program     engine.Program
-	counts      bool     // the statement sets SQLite's count of changed rows
-	schema      bool     // the statement changes the schema or the planner's statistics
-	readsFrom   []string // tables that are read, including through views and triggers
-	writes      []string // tables whose rows may change, including through triggers and foreign keys
-	alters      []string // tables that are altered, dropped, or made by CREATE TABLE AS
-	creates     string   // the table that the statement creates
-	defines     string   // the table, index, view or trigger that the statement creates
-	drops       bool     // the statement drops the table alters[0]
-	temporary   bool     // the statement creates, changes or drops a temporary object
-	once        bool     // the statement must not be cached
-	listsTables bool     // the statement is PRAGMA table_list
-	params      int
-	bound       int    // bytes of bound parameters
-	size        int    // the size of the compiled program in bytes; 0 until quota.compile measures it
-	paidBy      *quota // the last quota that was charged for compiling the statement
 }
 
 // open connects to the database at loc. memory is the engine's limit in bytes.
@@ -73,7 +48,8 @@ func open(loc location, memory int64) (*conn, error) {
 		scratch.close()
 		return nil, err
 	}
-	c := &conn{db: db, scratch: scratch, own: map[string]*sqlite3.Stmt{}, cached: map[string]*statement{}}
+	c := &conn{db: db, scratch: scratch, own: map[string]*sqlite3.Stmt{}}
+	c.statements = statementCache{c: c, byText: map[string]*statement{}}
 	c.authorizer.host = &c.host
 	switch err := recovering(c.configure); {
 	case isEnginePanic(err):
@@ -86,11 +62,6 @@ func open(loc location, memory int64) (*conn, error) {
 
 // errLargeSchema is returned by a connection that cannot load the schema.
 var errLargeSchema = refuseAs(sqlite3.NOMEM, "the schema takes too much memory: drop large views or triggers")
-
-// fileURI returns the URI of the database at path.
-func fileURI(path string, query url.Values) string {
-	return (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: query.Encode()}).String()
-}
 
 func (c *conn) configure() error {
 	if err := c.db.BusyTimeout(busyTimeout); err != nil {
@@ -141,7 +112,7 @@ func (c *conn) close() error {
 		return nil
 	}
 	defer c.scratch.close()
-	c.clearCache()
+	c.statements.clear()
 	for _, s := range c.own {
 		_ = s.Close() // Close only repeats the error of the statement's last Step.
 	}
@@ -239,153 +210,11 @@ func (c *conn) bind(sql string, args []any) (*sqlite3.Stmt, error) {
 	return s, nil
 }
 
-// newStatement compiles a client's text, bypassing the cache.
-func (c *conn) newStatement(sql string) (*statement, error) {
-	stmt, readsCatalog, err := c.compileWithCatalog(sql)
-	if err != nil {
-		return nil, err
-	}
-	a := &c.authorizer
-	s := &statement{
-		Stmt: stmt, program: engine.ProgramOf(stmt), params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
-		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
-		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables, defines: a.defines,
-	}
-	if readsCatalog {
-		c.host.KeepPlan(s.program)
-	}
-	return s, nil
-}
-
-// compile compiles a client's text. It must be a single statement that clients may run.
-func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
-	if syntax.FirstWord(sql) == "VACUUM" {
-		// VACUUM has to be rejected here, because SQLite does not consult the authorizer while compiling
-		// it.
-		return nil, errVacuum
-	}
-	c.authorizer.begin(sql)
-	defer c.authorizer.end()
-	stmt, tail, err := c.db.Prepare(sql)
-	if err != nil {
-		return nil, c.authorizer.explain(err)
-	}
-	if stmt == nil {
-		return nil, errEmpty
-	}
-	if err := c.checkTail(tail); err != nil {
-		return nil, errors.Join(err, stmt.Close())
-	}
-	return stmt, nil
-}
-
-// checkTail returns an error if a statement is followed by more than space and
-// comments.
-func (c *conn) checkTail(tail string) error {
-	for tail != "" {
-		next, rest, err := c.db.Prepare(tail)
-		if next != nil || err != nil {
-			return errors.Join(refuse("there is more behind the end of the statement"), next.Close())
-		}
-		if len(rest) == len(tail) {
-			return nil
-		}
-		tail = rest
-	}
-	return nil
-}
-
-// bindAll binds all parameters of a statement.
-func (s *statement) bindAll(params []record.SQLValue) error {
-	if err := checkParams(s.params, len(params)); err != nil {
-		return err
-	}
-	s.bound = 0
-	for i := range params {
-		var err error
-		switch v := &params[i]; v.Type {
-		case record.SQLNull:
-			err = s.BindNull(i + 1)
-		case record.SQLInteger:
-			err = s.BindInt64(i+1, v.Int)
-		case record.SQLReal:
-			err = s.BindFloat(i+1, v.Real)
-		case record.SQLText:
-			err = s.BindText(i+1, string(v.Bytes))
-		case record.SQLBlob:
-			err = s.BindBlob(i+1, nonNil(v.Bytes))
-		}
-		if err != nil {
-			return err
-		}
-		s.bound += len(params[i].Bytes)
-	}
-	return nil
-}
-
-func nonNil(b []byte) []byte {
-	if b == nil {
-		return []byte{}
-	}
-	return b
-}
-
-// results runs a statement and collects its rows.
-func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err error) {
-	c.db.SetInterrupt(left)
-	defer c.db.SetInterrupt(context.Background())
-	limit := left.steps
-	if left.quota != nil {
-		limit = min(limit, quickSteps-left.quota.used)
-	}
-	c.host.Meter.Start(limit)
-	defer c.host.StopMeter()
-	c.host.ResetSteps()
-	n := s.ColumnCount()
-	if n == 0 {
-		// The driver calls left.Err once before it runs the statement. That call must not count against the
-		// budget.
-		left.checks++
-		return res, s.Exec()
-	}
-	for i := range n {
-		res.Columns = append(res.Columns, s.ColumnName(i))
-	}
-	raw := make([]any, n)
-	for left.checks++; s.Step(); left.checks++ {
-		row, size, err := s.row(raw)
-		if err == nil {
-			err = left.addRow(size + n*left.perValue)
-		}
-		if err != nil {
-			return res, err
-		}
-		res.Rows = append(res.Rows, row)
-	}
-	return res, s.Err()
-}
-
-// row returns a copy of the current row and its approximate size.
-func (s *statement) row(raw []any) ([]record.SQLValue, int, error) {
-	if err := s.ColumnsRaw(raw...); err != nil {
-		return nil, 0, err
-	}
-	row, size := make([]record.SQLValue, len(raw)), 0
-	for i, v := range raw {
-		switch v := v.(type) {
-		case nil:
-		case int64:
-			row[i] = record.SQLValue{Type: record.SQLInteger, Int: v}
-		case float64:
-			row[i] = record.SQLValue{Type: record.SQLReal, Real: v}
-		case []byte:
-			row[i] = record.SQLValue{Type: record.SQLText, Bytes: append([]byte{}, v...)}
-			if s.ColumnType(i) == sqlite3.BLOB {
-				row[i].Type = record.SQLBlob
-			}
-			size += len(v)
-		}
-		size += 8
-	}
-	return row, size, nil
+// pragmaNumber returns the value of a pragma that is a number.
+func (c *conn) pragmaNumber(name string) (n int64, err error) {
+	err = c.queryEach("PRAGMA main."+name, func(row *sqlite3.Stmt) error {
+		n = row.ColumnInt64(0)
+		return nil
+	})
+	return n, err
 }

@@ -16,8 +16,8 @@ type pageCounts struct {
 
 // countPages updates s.pages. The writer must have begun its transaction.
 func (s *Store) countPages() {
-	s.pages.used.Store(s.w.usedAtStart)
-	s.pages.written.Store(int64(s.w.written.GetCardinality()))
+	s.pages.used.Store(s.w.growth.usedAtStart)
+	s.pages.written.Store(int64(s.w.dirty.committed.GetCardinality()))
 }
 
 // UsedBytes returns the size of the database without its free pages. It is safe for concurrent use.

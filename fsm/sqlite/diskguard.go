@@ -148,5 +148,5 @@ func (w *writer) filledHoles() int64 {
 	}
 	allocated, _ := durable.Allocated(info)
 	used := w.c.host.UsedPages()
-	return max(min(used*pageSize-allocated, (used-w.usedAtStart)*pageSize), 0)
+	return max(min(used*pageSize-allocated, (used-w.growth.usedAtStart)*pageSize), 0)
 }

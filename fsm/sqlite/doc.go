@@ -20,13 +20,14 @@
 //	pin.go                                       earlier versions, for transactions that only read
 //	temporary.go                                 the temporary objects of a transaction
 //	conn.go, addressspace.go, stack.go           a connection to the engine, and its memory
+//	compile.go, rows.go                          compiling a client's statement; its parameters and rows
 //	statementcache.go                            which compiled statements a connection may reuse
 //	replaylog.go                                 which entries the file contains, and their results
 //	catalog.go                                   hiding the replay log from the lists of tables
 //	validate.go                                  checks before a statement is proposed
 //	scriptexec.go, foreignkeys.go, orphans.go    results of a script; foreign keys
 //	scratch.go                                   temporary files that behave alike on all nodes
-//	limits.go                                    the accounting of a statement's work
+//	limits.go, growth.go                         the limits on a statement's work, and on the growth of the tables
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
@@ -34,9 +35,10 @@
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	readercache.go, memory.go                    the memory of read connections, and of the writer
 //	frozen.go, restore.go, digest.go             snapshots and checksums
+//	dirtypages.go, debt.go                       what the next snapshot has to copy, and the space that it needs
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
 //	gap.go, restart.go                           restarting the WAL although its readers overlap
-//	filekind.go, reclaim.go                      returning free space to the file system
+//	filekind.go, reclaim.go, trimmer.go          returning free space to the file system
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile copies
 // the database file for snapshots, and handles its free list. Only package engine reaches into SQLite's private memory.

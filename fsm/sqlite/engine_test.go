@@ -55,10 +55,10 @@ func TestEngineOffsets(t *testing.T) {
 func TestFileHooks(t *testing.T) {
 	t.Parallel()
 	w, exec := testWriter(t)
-	clear(w.chunks)
+	clear(w.dirty.chunks)
 	exec("CREATE TABLE t AS SELECT hex(zeroblob(2000)) FROM generate_series(1, 2100)")
 	commit(t, w)
-	if len(w.chunks) != 2 || !w.chunks[0] || !w.chunks[1] {
-		t.Errorf("parts of the file that have changed: %v", w.chunks)
+	if len(w.dirty.chunks) != 2 || !w.dirty.chunks[0] || !w.dirty.chunks[1] {
+		t.Errorf("parts of the file that have changed: %v", w.dirty.chunks)
 	}
 }

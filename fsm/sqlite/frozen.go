@@ -76,9 +76,7 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 		z.view.Close()
 		return nil, s.fatal(err)
 	}
-	s.copy.MarkDirty(z.image, &s.w.written)
-	s.w.written.Clear()
-	clear(s.w.chunks)
+	s.w.dirty.handOver(s.copy, z.image)
 	s.uncopied.Store(0)
 	s.pages.written.Store(0)
 	return z, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
@@ -148,4 +149,9 @@ func remove(path string) error {
 		return err
 	}
 	return nil
+}
+
+// fileURI returns the URI of the database at path.
+func fileURI(path string, query url.Values) string {
+	return (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: query.Encode()}).String()
 }

@@ -67,12 +67,12 @@ func (w *writer) exempt(left *budget) (restore func()) {
 	if w.location.path == "" {
 		return func() { left.setSteps(steps) }
 	}
-	pages, unlimited := c.host.UsedPages(), c.scratch.unlimited
-	w.exempting, c.scratch.unlimited = true, true
+	restoreGrowth, unlimited := w.growth.exempt(), c.scratch.unlimited
+	c.scratch.unlimited = true
 	return func() {
 		left.setSteps(steps)
-		w.exempting, c.scratch.unlimited = false, unlimited
-		w.exemptPages += max(c.host.UsedPages()-pages, 0)
+		c.scratch.unlimited = unlimited
+		restoreGrowth()
 	}
 }
 

@@ -12,6 +12,6 @@ func (s *Store) Memory() (heap, outside int64) { return s.heapBytes.Load(), s.wr
 func (s *Store) countMemory() {
 	s.writerBytes.Store(s.w.c.host.Memory())
 	if s.location.memory != "" {
-		s.heapBytes.Store(s.w.usedAtStart * (pageSize + pageEntryBytes))
+		s.heapBytes.Store(s.w.growth.usedAtStart * (pageSize + pageEntryBytes))
 	}
 }

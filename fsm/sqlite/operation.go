@@ -45,7 +45,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	if left == nil {
 		left = w.recordBudget(op.format)
 	}
-	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.checkGrowth, op.quota, &w.c.host
+	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.growth.check, op.quota, &w.c.host
 	if op.approved {
 		left.lift()
 	}
@@ -128,7 +128,7 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	}
 	defer w.log.end()
 	if op.format >= record.FormatSQLLimits {
-		if err := w.limitFileSize(); err != nil {
+		if err := w.growth.limitFileSize(w.format); err != nil {
 			return execResult{}, err
 		}
 	}
@@ -220,7 +220,7 @@ func (w *writer) setFormat(op operation) error {
 	if w.format != op.format {
 		w.format = op.format
 		w.log.invalidate()
-		w.c.forgetPrograms()
+		w.c.statements.forgetPrograms()
 	}
 	if w.c.host.KeepsHistory && op.format >= record.FormatSeparateRandomness {
 		// An older record may have given random names to the columns of a view.

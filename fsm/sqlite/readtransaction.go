@@ -54,7 +54,7 @@ func (r *Reader) loadSchema() error {
 			return err
 		}
 		if check.Status(sqlite3.STMTSTATUS_REPREPARE, true) > 0 {
-			r.c.clearCache() // The schema has changed, and the cached statements would report their old columns.
+			r.c.statements.clear() // The schema has changed, and the cached statements would report their old columns.
 		}
 		return check.Reset()
 	})
@@ -67,7 +67,7 @@ func (r *Reader) forgetOldSchema() error {
 		return nil
 	}
 	r.c.schemaChanges = r.schemaChanges
-	r.c.clearCache()
+	r.c.statements.clear()
 	return r.c.db.Exec(sqlReloadSchema)
 }
 

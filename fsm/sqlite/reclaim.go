@@ -3,8 +3,6 @@ package sqlite
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -192,8 +190,8 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 	for n := 0; n < roundSteps && err == nil; n++ {
 		var worked bool
 		err = r.withWriter(ctx, func(w *writer) (err error) {
-			worked, err = w.reclaim(p, n == 0 && copied >= 0 && (w.pages == copied || w.pages == 0))
-			r.s.uncopied.Store(int64(len(w.chunks)))
+			worked, err = w.trimmer.reclaim(w, p, n == 0 && copied >= 0 && (w.pages == copied || w.pages == 0))
+			r.s.uncopied.Store(int64(len(w.dirty.chunks)))
 			r.s.countPages()
 			return err
 		})
@@ -226,86 +224,3 @@ func (r *Reclaimer) SnapshotsAreOversized() bool {
 
 // SnapshotsTrimmed records that only the latest snapshot is left.
 func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.SnapshotsTrimmed() }
-
-// reclaim does one short piece of the work in p, and reports whether it has made progress. The parameter
-// copied is true if a checkpoint has copied the whole WAL to the database.
-func (w *writer) reclaim(p *reclaimPlan, copied bool) (progress bool, err error) {
-	var restarts bool
-	if copied {
-		if restarts, err = w.checkpoint(sqlite3.CHECKPOINT_RESTART); err != nil {
-			return false, err
-		}
-	}
-	switch {
-	case p.vacuum && w.shrinks() && (restarts || w.pages < p.walPages):
-		p.vacuum, err = w.vacuum()
-		progress = true
-	case restarts && (w.pages == 0 || w.walBytes() > p.walBytes):
-		err = w.rewriteHeader()
-	}
-	if err != nil || w.pages == 0 { // the length of the WAL is unknown until the first commit
-		return progress, err
-	}
-	// Truncate the WAL gradually. PRAGMA journal_size_limit would truncate gigabytes at once, during the
-	// commit of an entry.
-	wal := w.location.path + "-wal"
-	if size, keep := sizeOnDisk(wal), max(w.walBytes(), p.walBytes); size > keep {
-		return progress || size-stepWALBytes > keep, os.Truncate(wal, max(keep, size-stepWALBytes))
-	}
-	return progress, nil
-}
-
-// walBytes returns the length of the committed part of the WAL.
-func (w *writer) walBytes() int64 { return dbfile.WALBytes(w.pages) }
-
-// vacuum removes free pages for about stepTime, and reports whether any are left.
-func (w *writer) vacuum() (more bool, err error) {
-	free, err := w.c.pragmaNumber("freelist_count")
-	if err != nil {
-		return false, err
-	}
-	if w.freeOrder.NeedsSort(free) {
-		if err := dbfile.SortFreeList(w.c.host.WithPage); err != nil {
-			return false, err
-		}
-		return true, w.commitChore()
-	}
-	var removed int64
-	for began := time.Now(); removed < min(free, stepPages) && time.Since(began) < stepTime; removed += batchPages {
-		if err := w.c.db.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", batchPages)); err != nil {
-			return false, err
-		}
-	}
-	w.freeOrder.Vacuumed(max(free-removed, 0))
-	return removed < free, w.commitChore()
-}
-
-// rewriteHeader commits a transaction that writes one page and changes nothing.
-func (w *writer) rewriteHeader() error {
-	version, err := w.c.pragmaNumber("user_version")
-	if err != nil {
-		return err
-	}
-	if err := w.c.db.Exec(fmt.Sprintf("PRAGMA user_version=%d", version)); err != nil {
-		return err
-	}
-	return w.commitChore()
-}
-
-// commitChore commits the transaction of a maintenance task. Readers need not be locked out, because the
-// task changes no data.
-func (w *writer) commitChore() error {
-	if err := w.commit(); err != nil {
-		return err
-	}
-	return w.next()
-}
-
-// pragmaNumber returns the value of a pragma that is a number.
-func (c *conn) pragmaNumber(name string) (n int64, err error) {
-	err = c.queryEach("PRAGMA main."+name, func(row *sqlite3.Stmt) error {
-		n = row.ColumnInt64(0)
-		return nil
-	})
-	return n, err
-}

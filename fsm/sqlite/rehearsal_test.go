@@ -11,7 +11,7 @@ func TestRehearsalStopsTheCompiler(t *testing.T) {
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(a)")
 	w.c.authorizer.quota = &quota{deadline: time.Unix(1, 0)}
-	if _, err := w.c.prepare([]byte("DELETE FROM t WHERE a = 1")); !errors.Is(err, errSlow) {
+	if _, err := w.c.statements.prepare([]byte("DELETE FROM t WHERE a = 1")); !errors.Is(err, errSlow) {
 		t.Errorf("after the deadline, compiling returns %v", err)
 	}
 }

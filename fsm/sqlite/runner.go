@@ -135,6 +135,6 @@ func (s *Store) entryPages() int64 {
 	if s.w == nil || s.lane != nil {
 		return 0
 	}
-	grown := s.w.c.host.UsedPages() - s.w.usedAtStart
-	return max(grown, int64(s.w.uncommitted.GetCardinality()))
+	grown := s.w.growth.pages()
+	return max(grown, int64(s.w.dirty.uncommitted.GetCardinality()))
 }

@@ -40,10 +40,10 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if err != nil {
 		return record.SQLResult{}, err
 	}
-	defer w.c.release(s)
+	defer w.c.statements.release(s)
 	if s.schema {
 		w.schema = true
-		defer w.c.clearCache() // The cached statements were compiled for the old schema.
+		defer w.c.statements.clear() // The cached statements were compiled for the old schema.
 	}
 	if err := w.startStatement(op, index, s); err != nil {
 		return record.SQLResult{}, err
@@ -96,7 +96,7 @@ func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
 		// name.
 		return w.log.prepare(sql, !w.temporary)
 	}
-	return w.c.prepare(sql)
+	return w.c.statements.prepare(sql)
 }
 
 // startStatement binds the parameters of s, the statement of op with the given index, and sets up change
@@ -186,7 +186,7 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if err != nil {
 		return err
 	}
-	if err := w.checkGrowth(); err != nil && !w.approved {
+	if err := w.growth.check(); err != nil && !w.approved {
 		return err
 	}
 	return left.spend(w.c.host.Steps() + meter.Steps)

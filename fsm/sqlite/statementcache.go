@@ -20,40 +20,46 @@ const (
 	maxBound = 64 << 10
 )
 
+// statementCache holds the compiled client statements that a connection may reuse.
+type statementCache struct {
+	c      *conn
+	byText map[string]*statement
+}
+
 // prepare returns a compiled statement for a client's text, from the cache if possible.
-func (c *conn) prepare(text []byte) (*statement, error) {
-	if s := c.cached[string(text)]; s != nil {
-		if c.host.KeepsHistory || c.isPristine(s) {
+func (k *statementCache) prepare(text []byte) (*statement, error) {
+	if s := k.byText[string(text)]; s != nil {
+		if k.c.host.KeepsHistory || k.isPristine(s) {
 			return s, nil
 		}
-		delete(c.cached, s.SQL())
+		delete(k.byText, s.SQL())
 		_ = s.Close()
 	}
 	sql := string(text)
-	s, err := c.newStatement(sql)
+	s, err := k.c.newStatement(sql)
 	if err != nil {
 		return nil, err
 	}
 	if len(sql) <= maxCachedLen && !s.schema && !s.once {
-		if len(c.cached) == maxCached {
-			c.clearCache()
+		if len(k.byText) == maxCached {
+			k.clear()
 		}
-		c.cached[sql] = s
+		k.byText[sql] = s
 	}
 	return s, nil
 }
 
 // isPristine reports whether s still has the program that was compiled without parameter values, and whether that
 // program is still valid.
-func (c *conn) isPristine(s *statement) bool {
-	return s.Status(sqlite3.STMTSTATUS_REPREPARE, false) == 0 && !c.host.IsExpired(s.program)
+func (k *statementCache) isPristine(s *statement) bool {
+	return s.Status(sqlite3.STMTSTATUS_REPREPARE, false) == 0 && !k.c.host.IsExpired(s.program)
 }
 
 // release must be called after each use of a statement.
-func (c *conn) release(s *statement) {
-	c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
+func (k *statementCache) release(s *statement) {
+	k.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	_ = s.Reset() // Reset only repeats the error of the statement's last Step.
-	if c.cached[s.SQL()] != s {
+	if k.byText[s.SQL()] != s {
 		_ = s.Close()
 	} else if s.bound > maxBound {
 		_ = s.ClearBindings()
@@ -61,16 +67,16 @@ func (c *conn) release(s *statement) {
 	}
 }
 
-// clearCache closes the cached client statements.
-func (c *conn) clearCache() {
-	for _, s := range c.cached {
+// clear closes the cached client statements.
+func (k *statementCache) clear() {
+	for _, s := range k.byText {
 		_ = s.Close()
 	}
-	clear(c.cached)
+	clear(k.byText)
 }
 
 // forgetPrograms ensures that every statement of a client or of a virtual table is compiled again before it runs.
-func (c *conn) forgetPrograms() {
-	c.clearCache()
-	c.host.ExpireModulePrograms()
+func (k *statementCache) forgetPrograms() {
+	k.clear()
+	k.c.host.ExpireModulePrograms()
 }

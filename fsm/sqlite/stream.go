@@ -124,12 +124,12 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	if r.borrowed { // Bypass the cache of the writing connection, because writes are compiled under different rules.
 		s, err = c.newStatement(string(sql))
 	} else {
-		s, err = c.prepare(sql)
+		s, err = c.statements.prepare(sql)
 	}
 	if err != nil {
 		return err
 	}
-	defer c.release(s)
+	defer c.statements.release(s)
 	if !s.reads() {
 		return errWrites
 	}

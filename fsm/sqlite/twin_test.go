@@ -119,7 +119,7 @@ func (w *twin) must(err error) {
 // the caches, because only one node measures it.
 func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 	if w.forgets {
-		w.w.c.clearCache()
+		w.w.c.statements.clear()
 		w.w.log.invalidate()
 	}
 	for _, s := range x.Statements {

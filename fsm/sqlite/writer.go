@@ -3,12 +3,9 @@ package sqlite
 import (
 	"context"
 	"errors"
-	"fmt"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
@@ -21,11 +18,6 @@ const (
 	// writerSpace is the address space of the writing connection. It is larger than writerMemory to allow
 	// for fragmentation.
 	writerSpace = 2 * writerMemory
-	// fileSizeMargin is how many bytes the database file may grow beyond maxGrowth. Growth is checked only at
-	// intervals, so the margin is larger than what the tables can gain in one interval.
-	fileSizeMargin = 4 << 30
-	// sqliteMaxPages is the most pages that SQLite supports.
-	sqliteMaxPages = 1<<32 - 2
 )
 
 // writer runs the SQL records of log entries, each entry in one transaction. A transaction is always open,
@@ -35,18 +27,15 @@ const (
 // writer then runs the earlier records of the entry again, with the same results. Before
 // record.FormatScheduled, the remaining records are refused once too many steps have been repeated.
 type writer struct {
-	location    location
-	committed   func(pages int, large bool)
-	c           *conn
-	space       int64 // the size of the connection's address space in bytes
-	log         *changeLog
-	pages       int             // the number of pages in the WAL, or 0 if only the next commit will tell
-	maxPages    int64           // the current value of PRAGMA max_page_count
-	usedAtStart int64           // pages in use when the current entry began
-	uncommitted roaring.Bitmap  // zero-based indexes of the pages written since the last commit
-	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
-	chunks      map[uint32]bool // the snapshot chunks that contain the pages in w.written
-	freeOrder   dbfile.FreeOrder
+	location  location
+	committed func(pages int, large bool)
+	c         *conn
+	space     int64 // the size of the connection's address space in bytes
+	log       *changeLog
+	pages     int // the number of pages in the WAL, or 0 if only the next commit will tell
+	growth    growth
+	dirty     dirtyPages
+	trimmer   trimmer
 
 	done      []operation // the successful operations of the current entry so far
 	repeated  int         // the VM steps that this entry has spent on rerunning records after rollbacks
@@ -65,10 +54,8 @@ type writer struct {
 	onRefusedStep  func()             // see Config.OnRefusedStep
 
 	// trusted is true if any step of the current background transaction has record.SQLLimits.Trusted set.
-	trusted     bool
-	exempting   bool       // the current statement has no limit on its growth; see exempt
-	exemptPages int64      // the pages added in this transaction by statements without a growth limit
-	guard       *diskGuard // set while a statement runs in the background
+	trusted bool
+	guard   *diskGuard // set while a statement runs in the background
 
 	// While a Lane uses the writer in the background, w.detached is true and w.ctx is the Lane's context.
 	// If SQLite rolls the transaction back during that time, the writer sets w.aborted and does not run the
@@ -106,7 +93,7 @@ func openWriter(loc location, committed func(pages int, large bool)) (*writer, e
 	}
 	w := &writer{
 		location: loc, space: space, committed: committed,
-		ctx: context.Background(), chunks: map[uint32]bool{},
+		ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
 	}
 	return w, w.connect()
 }
@@ -129,8 +116,9 @@ func (w *writer) tryConnect() error {
 		w.pages = pages
 		return nil
 	})
-	c.host.Written = func(page uint32) { w.uncommitted.Add(page - 1) }
-	w.c, w.maxPages, w.log = c, 0, &changeLog{c: c}
+	c.host.Written = w.dirty.add
+	w.c, w.log = c, &changeLog{c: c}
+	w.growth.connect(c)
 	w.keys, w.orphans = foreignKeys{}, nil
 	c.host.MayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
 	c.host.Updated = w.log.digestUpdate
@@ -140,49 +128,14 @@ func (w *writer) tryConnect() error {
 // begin begins the transaction of an entry, a rehearsal or a Lane.
 func (w *writer) begin() error {
 	if !w.c.host.KeepsHistory {
-		w.c.forgetPrograms()
+		w.c.statements.forgetPrograms()
 	}
-	if err := w.limitFileSize(); err != nil {
+	if err := w.growth.limitFileSize(w.format); err != nil {
 		return err
 	}
 	err := w.c.exec(sqlBegin)
-	w.usedAtStart, w.exemptPages = w.c.host.UsedPages(), 0
+	w.growth.begin()
 	return err
-}
-
-// checkGrowth returns an error if the tables have grown too much in this entry. Free
-// pages do not count: their number depends on the node.
-func (w *writer) checkGrowth() error {
-	if !w.exempting && w.c.host.UsedPages()-w.usedAtStart-w.exemptPages > maxGrowth/pageSize {
-		return errGrowth
-	}
-	return nil
-}
-
-// limitFileSize caps the size of the database file, as a safeguard in case the other limits fail. From
-// record.FormatSQLLimits on, it removes the cap, because the diskGuard protects the disk instead.
-func (w *writer) limitFileSize() error {
-	if w.format >= record.FormatSQLLimits {
-		return w.setMaxPages(sqliteMaxPages)
-	}
-	row, err := w.c.queryRow("PRAGMA page_count")
-	if err != nil {
-		return err
-	}
-	pages, ok := row[0].(int64)
-	if !ok {
-		return errDiverged
-	}
-	const step = (maxGrowth + fileSizeMargin) / pageSize
-	return w.setMaxPages((pages/step + 2) * step)
-}
-
-func (w *writer) setMaxPages(limit int64) error {
-	if limit != w.maxPages {
-		w.maxPages = limit
-		return w.c.db.Exec(fmt.Sprintf("PRAGMA max_page_count=%d", limit))
-	}
-	return nil
 }
 
 // commit makes the changes of the entry visible. The caller must call w.next afterwards.
@@ -192,12 +145,8 @@ func (w *writer) commit() error {
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err
 	}
-	for pages := w.uncommitted.Iterator(); pages.HasNext(); {
-		w.chunks[pages.Next()/dbfile.ChunkPages] = true
-	}
-	w.large = w.large && w.uncommitted.GetCardinality() >= largePages
-	w.written.Or(&w.uncommitted)
-	w.uncommitted.Clear()
+	written := w.dirty.commit()
+	w.large = w.large && written >= largePages
 	return nil
 }
 
@@ -223,9 +172,21 @@ func (w *writer) reloadSchema() error {
 		return nil
 	}
 	w.schema = false
-	w.c.clearCache()
+	w.c.statements.clear()
 	w.log.invalidate()
 	return w.c.exec(sqlReloadSchema)
 }
 
 func (w *writer) close() error { return w.c.close() }
+
+// commitChore commits the transaction of a maintenance task. Readers need not be locked out, because the
+// task changes no data.
+func (w *writer) commitChore() error {
+	if err := w.commit(); err != nil {
+		return err
+	}
+	return w.next()
+}
+
+// walBytes returns the length of the committed part of the WAL.
+func (w *writer) walBytes() int64 { return dbfile.WALBytes(w.pages) }

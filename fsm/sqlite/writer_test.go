@@ -99,7 +99,7 @@ func TestGrowthWithFreePages(t *testing.T) {
 			"INSERT INTO t(x) SELECT x || x FROM t",
 		} {
 			exec(sql)
-			pages = append(pages, w.c.host.UsedPages()-w.usedAtStart)
+			pages = append(pages, w.growth.pages())
 			all, err := w.c.queryRow("PRAGMA page_count")
 			if err != nil {
 				t.Fatal(err)
@@ -134,7 +134,7 @@ func TestGrowthRefused(t *testing.T) {
 		"INSERT INTO t SELECT hex(zeroblob(1000)) FROM generate_series(1, 10000)",
 	} {
 		exec("INSERT INTO t VALUES ('first')")
-		w.usedAtStart -= maxGrowth/pageSize - 100 // Pretend that the entry has almost reached its growth limit.
+		w.growth.usedAtStart -= maxGrowth/pageSize - 100 // Pretend that the entry has almost reached its growth limit.
 		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 		if _, f, err := w.exec(operation{x: &x, now: 1}); f == nil || f.Message != errGrowth.Message || err != nil {
 			t.Errorf("%s: %v, %v", sql, f, err)
