@@ -47,32 +47,33 @@
 //
 // The code relies on the following properties of SQLite 3.54.1, as built by go-sqlite3 v0.36.0, which no API
 // promises. Each item names the code and the test that fails if the property is lost. The tests are in this
-// package or in package fsm. Offsets are in SQLite's structs, with pointers of 4 bytes.
+// package, in package engine or in package fsm. All fixed addresses and offsets are in engine/layout.go, and
+// TestLayout probes each of them.
 //
 // The data depends on these properties:
 //
-//  1. The VFS's clock, the local time function and the random seed can be replaced at fixed addresses (host.go;
-//     TestDeterminism, and host.Verify in every connection). The addresses are in sqlite3.go of go-sqlite3-wasm:
-//     _sqlite3_randomness reads randomSeed, and _osLocaltime reads zoneReplaced and zoneFunction. Only two callers of
-//     sqlite3_randomness affect results, and two of their local variables are at fixed offsets (random.go;
+//  1. The VFS's clock, the local time function and the random seed can be replaced at fixed addresses
+//     (engine/host.go; TestDeterminism, and Host.Verify in every connection). Only two callers of sqlite3_randomness
+//     affect results, and two of their local variables are at fixed offsets (engine/random.go;
 //     TestColumnNamesNeverChange, TestRowIDsIgnoreTheWAL).
-//  2. No other SQL function reads from the machine (host.ReplaceFunctions; TestReviewed). Of the modules' functions, only
-//     bm25 calls the C library's mathematics, and its weights are at a fixed offset (portable.go; TestModulesPortable).
+//  2. No other SQL function reads from the machine (Host.ReplaceFunctions; TestReviewed). Of the modules' functions,
+//     only bm25 calls the C library's mathematics, and its weights are at a fixed offset (engine/portable.go;
+//     TestModulesPortable).
 //  3. The connection has its count of changes, its flags and its counts of violated foreign keys at fixed offsets
-//     (host.go; host.Verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
+//     (engine/connection.go; Host.Verify, TestForeignKeyViolations, TestHarmfulSQLIsAResult).
 //  4. A savepoint makes virtual tables write what they have buffered, so that the commit cannot fail
 //     (writer.prepareCommit; TestHarmfulSQLIsAResult, TestFullTextIndexIsFull).
 //  5. An interrupt and OR ROLLBACK roll the whole transaction back (rollback.go; TestRecordIsAtomic, TestBudget).
-//  6. PRAGMA writable_schema=RESET leaves the schema as a fresh connection loads it. FTS5 remembers its settings
-//     and a count of rows, but nothing else that it stores (writer.reloadSchema, fulltext.go;
-//     TestTwinAfterRestart). Its counters of cursors and reads are at fixed offsets, and it draws random bytes only
-//     when it is registered (TestFullTextRevealsNothingOfItsConnection). The modules compile the statements that
-//     they keep with sqlite3_prepare_v3. A statement's expiry flag, an R*Tree's row estimate and an FTS5 table's
-//     lock are at fixed offsets (modules.go, recursion.go; TestTwinAfterRestart).
+//  6. PRAGMA writable_schema=RESET leaves the schema as a fresh connection loads it. FTS5 remembers its settings and
+//     a count of rows, but nothing else that it stores (writer.reloadSchema, fulltext.go; TestTwinAfterRestart). Its
+//     counters of cursors and reads are at fixed offsets, and it draws random bytes only when it is registered
+//     (TestFullTextRevealsNothingOfItsConnection). The modules compile the statements that they keep with
+//     sqlite3_prepare_v3. A statement's expiry flag, an R*Tree's row estimate and an FTS5 table's lock are at fixed
+//     offsets (engine/modules.go, engine/recursion.go; TestTwinAfterRestart).
 //  7. Shadow tables are protected only if their module is registered when the schema is loaded (conn.configure,
 //     writer.prepare; TestShadowTablesAreProtectedOnEveryConnection, TestShadowNameIsReservedAfterRollback).
 //  8. Compiling a DROP clears the cached columns of all views in its schema (views.go;
-//     TestQueryDoesNotFixTheColumnsOfAView, TestViewWithTheNameOfAShadowTable).
+//     TestQueryDoesNotFixTheColumnsOfAView, TestViewWithTheNameOfAShadowTable, TestColumnNamesHaveNoHistory).
 //  9. The preupdate hook reports every written row, except for virtual tables, truncated tables and CREATE TABLE
 //     AS. Virtual tables are written through three xUpdate methods (changelog.go, rowdigest.go; TestChanges,
 //     TestMirror, TestStampExposesAnotherValue).
@@ -80,20 +81,21 @@
 //     TestChangesOfCachedStatements, TestRootPageIsHidden). It sees the column that an UPDATE sets just before
 //     the columns of its condition (TestDropMovesRootPages).
 //  11. The schema's hash of tables, its flags, and the masks by which a statement is compiled again are at fixed
-//     offsets (catalog.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites). nameHash equals SQLite's
-//     function for that hash (TestSchemaTableAmongManyTables). A statement that SQLite has not
+//     offsets (engine/schema.go, engine/program.go; TestCatalogHidesTheReplayLog, TestCatalogInWrites). nameHash
+//     equals SQLite's function for that hash (TestSchemaTableAmongManyTables). A statement that SQLite has not
 //     compiled again has a plan for all parameter values (statementcache.go; TestWriteIsPlannedForItsValues).
 //  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
-//     (filehooks.go; TestFileHooks).
-//  13. The WAL, its index and the page checksums have their documented layouts (dbfile/image.go; TestSnapshotDuringWrites,
-//     TestIncrementalCopy). So has the free list, and the content of its leaves is never used (dbfile/freelist.go;
-//     TestPlainFileGetsHoles). Three functions of the pager can be called by name to rewrite that list (pager.go;
-//     TestVacuumSearchesLittle).
+//     (engine/filehooks.go; TestFileHooks).
+//  13. The WAL, its index and the page checksums have their documented layouts (dbfile/image.go;
+//     TestSnapshotDuringWrites, TestIncrementalCopy). So has the free list, and the content of its leaves is never
+//     used (dbfile/freelist.go; TestPlainFileGetsHoles). Three functions of the pager can be called by name to
+//     rewrite that list (engine/pager.go; TestVacuumSearchesLittle).
 //  14. Damaged pages are reported with other codes and texts than malformed virtual tables (failure.go;
 //     TestFlippedBit, TestHarmfulSQLIsAResult).
 //  15. Temporary files are opened through the VFS without a name (scratch.go; TestWithoutTempDir).
-//  16. The stack pointer of an idle engine can be moved. An engine without stack or heap panics, and its files can
-//     be closed without calling it (stack.go, conn.abandon; TestNested, TestOutOfMemory).
+//  16. The stack pointer of an idle engine can be moved. An engine without stack or heap panics, and its files can be
+//     closed without calling it (engine/stack.go, conn.abandon; TestNested, TestOutOfMemory). The driver closes a
+//     connection properly although its stack pointer has moved (conn.close; TestFlippedBit).
 //  17. PRAGMA schema_version starts a read transaction without the schema, and the transaction outlasts a reload
 //     of the schema (readtransaction.go; TestBeginReadsNoSchema, TestSchemaOfTheReadTransaction). A read
 //     transaction that begins after a complete checkpoint lets the WAL restart (restart.go; TestWALRestartsBeforeLane).
@@ -101,11 +103,12 @@
 // These properties only serve to measure costs. They decide results only in records before
 // record.FormatScheduled:
 //
-//  18. The engine's function table has the C names of its functions (meter.go, hiddenwork.go; TestEngineNames).
-//  19. Values, function contexts and step counters are at fixed offsets (work.go; TestEngineOffsets). So are the
-//     first page of the database (TestGrowthWithFreePages), the registers of a statement, the pager and the
-//     settings of FTS5 (hiddenwork.go; TestSearchesAreSlow), and the size of the cache (readercache.go;
-//     TestReaderCache).
+//  18. The engine's function table has the C names of its functions (engine/meter.go, engine/hiddenwork.go;
+//     TestEngineNames).
+//  19. Values, function contexts and step counters are at fixed offsets (engine/value.go, engine/program.go;
+//     TestEngineOffsets). So are the first page of the database (TestGrowthWithFreePages), the registers of a
+//     statement, the pager and the settings of FTS5 (engine/hiddenwork.go; TestSearchesAreSlow), and the size of the
+//     cache (engine/schema.go; TestReaderCache).
 //  20. The driver asks a context for its error once in 1,000 steps, and once for each row (limits.go; TestBudget,
 //     TestStepsEqual).
 //  21. The authorizer can stop the compiler (authorize.go; TestRehearsalStopsTheCompiler).
@@ -115,16 +118,39 @@
 // A log without stamps has to be replayed by the engine that wrote it, so a release must not update SQLite while
 // the release before it writes such logs. After go get github.com/ncruces/go-sqlite3@VERSION:
 //
-//  1. Run go test ./fsm/..., and correct what has moved.
+//  1. Run go test ./fsm/sqlite/engine, and correct engine/layout.go until TestLayout passes. Until then, the failures
+//     of other packages mean nothing. TestLayout names each wrong constant, and usually its new value. Look the three
+//     addresses up in sqlite3.go of go-sqlite3-wasm, where they may be hexadecimal: _toLocaltime loads zoneReplaced
+//     and then zoneFunction, and randomSeed is the first address that Xsqlite3_randomness tests after it has found
+//     the VFS.
 //  2. TestEngineNames lists added, removed and renamed functions. Add those that are not SQL functions to
-//     isFunction, and the others to testdata/functions.txt. If the work of a function exceeds its bytes, add it to
-//     pairsPerStep as well.
-//  3. TestReviewed lists functions that nobody has reviewed. Check what each reads from the machine. Then add it to
-//     testdata/reviewed.txt, or remove it in host.ReplaceFunctions. Repeat this with the next version of Go.
-//  4. Raise Version. Run .ci/run, an hour of e2e/requests, e2e/compose.sh, and the mutations machine-files,
-//     machine-time and machine-random of e2e/mutation.
-//  5. Say in the changelog that the two releases cannot run together, and that users need a full backup before and
+//     isFunction, and the others to engine/testdata/functions.txt. If the work of a function exceeds its bytes, add
+//     it to pairsPerStep as well.
+//  3. Raise Version, and run go test ./fsm/... . TestReviewed lists functions that nobody has reviewed. Check what each
+//     reads from the machine. Then add it to testdata/reviewed.txt, or remove it in Host.ReplaceFunctions. Repeat this
+//     with the next version of Go.
+//  4. If another test fails for records of the current format, find it in the list above, and restore the lost
+//     property. A test that fails only for an earlier format shows which old logs can no longer be replayed, as does
+//     TestStoredData in package e2e.
+//  5. Update the modules e2e/drivers and e2e/peers with go mod tidy. Run .ci/run, an hour of e2e/requests,
+//     e2e/compose.sh, and the mutations machine-files, machine-time and machine-random of e2e/mutation.
+//  6. Say in the changelog that the two releases cannot run together, and that users need a full backup before and
 //     after the upgrade. If the updated engine computes other results from an older log, the stamps stop the replay.
+//
+// For go-sqlite3 v0.39.0 (SQLite 3.55.0), step 1 changes three addresses and four offsets, and step 4 needs these
+// changes:
+//
+//   - The driver skips sqlite3_close, and thus the last checkpoint, if the stack pointer has moved (property 16).
+//     conn.close must call Host.SwapStacks first.
+//   - A DROP clears the columns of views only when it runs (property 8). forgetViewColumns must call
+//     sqlite3DeleteColumnNames for each view instead.
+//   - When FTS5 deletes a row, it reports why the first compilation of its content query has failed, but not why a
+//     later one has (property 6). checkingRecursion must supply the message of the failed step.
+//   - concat_ws no longer allocates space for unused separators, so TestOutOfMemory needs another statement.
+//
+// That version also runs three kinds of old records differently: writes that have used the plan for earlier
+// parameters (TestWriteIsPlannedForItsValues), statements that have overflowed the built-in stack, which is now larger
+// (TestNested), and refused additions of a column to a STRICT table (TestAddCheckedColumn).
 //
 // Nodes with different values of Version refuse each other. The old nodes serve until the upgraded nodes are the
 // majority, so the first upgraded node does not become ready, and the rolling update of the Helm chart waits at
