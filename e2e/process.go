@@ -55,6 +55,7 @@ func RemoveProgram() { os.RemoveAll(buildDir()) }
 // build compiles the program once for all tests and returns its path. If KISSVDB_PROGRAM is set to the
 // absolute path of a binary, build uses that binary instead.
 var build = sync.OnceValues(func() (string, error) {
+	statSources()
 	bin := filepath.Join(buildDir(), "kissvdb")
 	if err := os.MkdirAll(buildDir(), 0o700); err != nil {
 		return "", err

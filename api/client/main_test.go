@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,6 +44,7 @@ func startNode() (url string, err error) {
 		return "", err
 	}
 	cleanups = append(cleanups, func() { _ = os.RemoveAll(dir) })
+	statSources()
 	program := filepath.Join(dir, "kissvdb")
 	// Unlike go build, go run caches the linked program. With -exec, it copies the program instead of running it.
 	build := exec.Command("go", "run", "-exec", "cp", "../../cmd/kissvdb", program)
@@ -64,6 +66,16 @@ func startNode() (url string, err error) {
 	})
 	url = "http://" + ports.Address(port)
 	return url, awaitNode(url)
+}
+
+// statSources makes Go's test cache notice a change of the program's sources, which only the compiler reads.
+func statSources() {
+	for _, name := range []string{"go.mod", "api", "cmd", "fsm", "internal", "node", "replication"} {
+		_ = filepath.WalkDir("../../"+name, func(path string, _ fs.DirEntry, _ error) error {
+			_, _ = os.Stat(path) // The build reports missing files.
+			return nil
+		})
+	}
 }
 
 // awaitNode returns when the node at url accepts writes.

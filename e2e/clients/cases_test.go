@@ -118,6 +118,7 @@ func (s *suite) start(d driver) {
 		})
 		return
 	}
+	statScripts()
 	if _, err := exec.LookPath(d.command[0]); err != nil {
 		cancel()
 		if os.Getenv("CI") != "" {

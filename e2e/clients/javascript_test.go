@@ -62,6 +62,7 @@ func TestJavaScriptStale(t *testing.T) {
 }
 
 func needNode(t *testing.T) {
+	statScripts()
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("node is not installed")
 	}

@@ -3,7 +3,10 @@ package clients_test
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
@@ -12,6 +15,14 @@ import (
 
 // clientDir has the source of the clients.
 const clientDir = "../../api/client/"
+
+// statScripts makes Go's test cache notice a change of the clients or the console, whose files only an interpreter reads.
+var statScripts = sync.OnceFunc(func() {
+	_ = filepath.WalkDir("../../api", func(path string, _ fs.DirEntry, _ error) error {
+		_, _ = os.Stat(path) // The interpreter reports missing files.
+		return nil
+	})
+})
 
 // url is the address of a node for the benchmarks.
 var url string

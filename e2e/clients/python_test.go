@@ -12,6 +12,7 @@ import (
 // TestPython runs the tests of the Python client.
 func TestPython(t *testing.T) {
 	t.Parallel()
+	statScripts()
 	if _, err := exec.LookPath("python3"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("python3 is not installed")
 	}
