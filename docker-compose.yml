@@ -23,10 +23,6 @@
 
 x-program: &program
   image: kissvdb:dev
-  build:
-    context: .
-    args:
-      - GOPROXY
   restart: "no"
   read_only: true
   cap_drop: ["ALL"]
@@ -34,6 +30,7 @@ x-program: &program
 
 x-node: &node
   <<: *program
+  pull_policy: never # the service certs builds the image
   depends_on:
     certs:
       condition: service_completed_successfully
@@ -51,6 +48,11 @@ x-environment: &environment
 services:
   certs:
     <<: *program
+    # Only this service builds the image, because parallel builds of one tag can fail.
+    build:
+      context: .
+      args:
+        - GOPROXY
     command: ["certs", "--dir", "/certs", "n1", "n2", "n3"]
     network_mode: none
     healthcheck: {disable: true}

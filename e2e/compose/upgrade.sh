@@ -16,7 +16,7 @@ start_older() {
 
 upgrade() {
   local node
-  "${compose[@]}" build n1
+  "${compose[@]}" build
   for node in n1 n2 n3; do
     echo "$node: another version"
     "${compose[@]}" up -d --no-deps $node
