@@ -12,7 +12,8 @@ info:
 
     **Unknown names.** A route ignores parameters and fields that it does not know, and lists them in `Kiss-Ignored`. With `?strict=1` or
     `Kiss-Strict: 1` they cause a 400, which suggests the nearest known name. Inside the elements of a batch or transaction, only likely
-    misspellings cause a 400. A condition that a write cannot honor always causes a 400: this applies to `if_revision`, `If-Match`,
+    misspellings cause a 400, as do the names that other databases use for an absent field, such as `payload` for `meta`.
+    A condition that a write cannot honor always causes a 400: this applies to `if_revision`, `If-Match`,
     `If-None-Match`, and `filter` on a delete.
 
     **Offsets.** Each change to the store has a sequence number, its offset, which is the same on every node. The `Kiss-Offset` header gives

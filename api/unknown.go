@@ -119,18 +119,22 @@ func (c *nameChecker) checkValue(d *wire.Decoder, s *wire.Shape) error {
 		op, _ := operationName(v) // The handler reports an invalid "op" later.
 		return c.checkText(v, s.ByOp[string(op)])
 	}
+	var seen seenMembers
 	_, err := d.ReadToken()
 	for err == nil && d.PeekKind() != '}' {
-		err = c.checkMember(d, s)
+		err = c.checkMember(d, s, &seen)
 	}
 	if err == nil {
 		_, err = d.ReadToken()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return seen.checkMisnomers(s)
 }
 
-// checkMember reads the next member of an object of shape s.
-func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape) error {
+// checkMember reads the next member of an object of shape s, and records it in seen.
+func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape, seen *seenMembers) error {
 	quoted, err := d.ReadValue()
 	if err != nil {
 		return err
@@ -139,7 +143,8 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape) error {
 	if inner := s.Inner[string(name)]; inner != nil {
 		return c.checkInner(d, inner)
 	}
-	if slices.Contains(s.Members, string(name)) {
+	if i := slices.Index(s.Members, string(name)); i >= 0 {
+		seen.known |= 1 << i
 		_, err = d.ReadValue()
 		return err
 	}
@@ -147,6 +152,9 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape) error {
 	value, err := d.ReadValue()
 	if err != nil {
 		return err
+	}
+	if c.strict && !wire.IsNull(value) && meantBy(unknown) != nil {
+		seen.misnomers = append(seen.misnomers, unknown)
 	}
 	return c.unknownMember(unknown, value, s)
 }
@@ -173,7 +181,7 @@ func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 //
 // Nested objects are checked more leniently, because programs often write back items that they have read, and
 // such items have extra fields. In a nested object, strict mode rejects only a name that looks like a
-// misspelling of a known field.
+// misspelling of a known field, or that takes the place of one (see checkMisnomers).
 func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.Shape) error {
 	var text string
 	if value.Kind() == '"' {
@@ -251,11 +259,11 @@ func resembles(name, known string) bool {
 func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
 
 // nearest returns the known name to suggest for an unknown name. It picks the first candidate that the
-// unknown name abbreviates, or else the candidate with the smallest edit distance.
+// unknown name abbreviates or is a misnomer for, or else the candidate with the smallest edit distance.
 func nearest(name string, names []string) string {
 	best, least := "", -1
 	for _, candidate := range names {
-		if abbreviates(name, candidate) {
+		if abbreviates(name, candidate) || slices.Contains(meantBy(name), candidate) {
 			return candidate
 		}
 		if n := textsearch.Distance(wire.Clip(name), candidate); least < 0 || n < least {
