@@ -4465,7 +4465,7 @@ components:
         vector_b64: {$ref: '#/components/schemas/VectorB64'}
         k: {type: integer, minimum: 1, description: The number of hits; at most MAX_K.}
         filters: {type: object, nullable: true, description: Only points whose metadata match. At most MAX_JSON_BYTES when compact.}
-        filter: {type: object, nullable: true, description: The same as filters.}
+        filter: {type: object, nullable: true, description: "The same as filters, except that `{}` also selects points without metadata."}
         text:
           type: string
           nullable: true
@@ -4671,7 +4671,6 @@ components:
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   items:
                     type: array
-                    minItems: 1
                     maxItems: 10000
                     description: An invalid item fails the whole transaction. All batches of a transaction together may have at most 10,000 items.
                     items: {$ref: '#/components/schemas/Point'}

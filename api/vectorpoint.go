@@ -14,6 +14,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -261,6 +262,9 @@ func (h *pointHandlers) txUpsertBatch(in txInput) (operation, error) {
 	if err != nil {
 		return operation{}, err
 	}
+	if isEmptyArray(wire.Lookup(in.object, "items")) {
+		return txEmptyBatch(collection)
+	}
 	items, err := decodeTxPoints(in, h.limits)
 	if err != nil {
 		return operation{}, err
@@ -277,6 +281,19 @@ func (h *pointHandlers) txUpsertBatch(in txInput) (operation, error) {
 			return &resultList[pointStatus]{results}, nil
 		},
 	}, nil
+}
+
+func isEmptyArray(v jsontext.Value) bool { return v.Kind() == '[' && v[wire.SkipSpace(v, 1)] == ']' }
+
+// txEmptyBatch returns the operation for a batch without items. The log has no record for an empty batch, so the
+// operation is a delete that matches nothing.
+func txEmptyBatch(collection []byte) (operation, error) {
+	q, err := plan.Parse(&record.VectorDeleteMatching{Collection: collection, Filter: []byte(`{"$id":""}`), All: true})
+	if err != nil {
+		return operation{}, err
+	}
+	result := func(context.Context, *record.Result) (any, error) { return &resultList[pointStatus]{}, nil }
+	return operation{record: q, resource: resourceOf(q), result: result}, nil
 }
 
 // decodeTxPoints decodes the "items" field of an operation. It fails at the first invalid item.

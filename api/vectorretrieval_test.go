@@ -49,7 +49,6 @@ func TestTxReplacesChunks(t *testing.T) {
 		"items[1]: vector has 2 values": withItem(`{"id":"x","vector":[1,2]}`),
 		"items[1]: id is empty":         withItem(`{"id":"","vector":[1,2,3]}`),
 		"items[1]: vector must be":      withItem(`{"id":"x","vector":0}`),
-		"items required":                upsertChunks("docs", 0, chunk),
 		"collection not found":          upsertChunks("none", 1, chunk),
 		"too many items: 10001":         one + "," + upsertChunks("docs", maxTxPoints, chunk),
 	} {
@@ -115,4 +114,34 @@ func TestHybridWeightAndSyntax(t *testing.T) {
 		a.want(t, 400, "invalid_argument")
 		a.contains(t, strings.Split(bad, `"`)[1])
 	}
+}
+
+// TestEmptySearchFilter checks that an empty "filter" selects points without metadata, unlike an empty "filters".
+func TestEmptySearchFilter(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.post("/v1/vector/v", `{"dim":1,"metric":"dot"}`)
+	f.post("/v1/vector/v/upsert", `{"id":"a","vector":[1]}`)
+	const all, none = `{"hits":[{"id":"a","score":1,"meta":null}]}`, `{"hits":[]}`
+	for filter, want := range map[string]string{
+		`"filter":{ }`: all, `"options":{"filter":{}}`: all, `"filter":{},"filters":null`: all,
+		`"filters":{}`: none, `"options":{"filters":{}}`: none, `"filters":{},"filter":{}`: none,
+	} {
+		search := `{"vector":[1],"k":1,` + filter + `}`
+		f.post("/v1/vector/v/search", search).want(t, 200, want)
+		f.post("/v1/vector/v/search_batch", `{"searches":[`+search+`]}`).want(t, 200, `{"results":[`+want+`]}`)
+	}
+}
+
+// TestEmptyBatchInTx checks that a batch without items changes nothing, and needs its collection like any other batch.
+func TestEmptyBatchInTx(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	const empty = `{"operations":[{"op":"vector.upsert_batch","collection":"v","items":[ ]}`
+	f.post("/v1/tx", empty+`]}`).want(t, 404, "not_found")
+	f.post("/v1/vector/v", `{"dim":1,"metric":"dot"}`)
+	f.post("/v1/vector/v/upsert", `{"id":"a","vector":[1],"meta":{}}`)
+	f.post("/v1/tx", empty+`]}`).want(t, 200, `{"results":[{"results":[]}]}`)
+	f.post("/v1/tx", empty+`,{"op":"vector.delete","collection":"v","id":"a"}]}`).
+		want(t, 200, `{"results":[{"results":[]},{"deleted":true}]}`)
 }

@@ -121,6 +121,7 @@ type search struct {
 	textWeight         *float64
 	includeMeta, exact wire.OptionalBool
 	includeVector      wire.OptionalBool
+	hasFilters         bool // whether the filter was given under the name "filters"
 }
 
 func searchShape() *wire.Shape {
@@ -159,6 +160,7 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 	case "k":
 		err = s.k.UnmarshalJSON(v)
 	case "filter", "filters":
+		s.hasFilters = s.hasFilters || string(name) == "filters"
 		err = s.filter.UnmarshalJSON(v)
 	case "text_weight":
 		s.textWeight, err = decodeTextWeight(v)
@@ -285,6 +287,11 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 		if q.Text, err = s.text.parse(); err != nil {
 			return nil, err
 		}
+	}
+	// An empty "filter" selects all points, as in a find. An empty "filters" selects only the points whose metadata
+	// is an object, as in RustKissVDB.
+	if string(s.filter) == "{}" && !s.hasFilters {
+		return q, nil
 	}
 	q.Filter, err = s.filter.parse("filters", l)
 	return q, err

@@ -4146,7 +4146,7 @@ export class KissVDB {
     operations.flatMap(({ items }) => items ?? []).forEach(item => checkOptions(item, OPTIONS.point));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
-    // Nodes refuse an empty batch. Send a delete that matches nothing instead, so that later operations keep their
+    // Older nodes refuse an empty batch. Send a delete that matches nothing, so that later operations keep their
     // indexes.
     const empty = operations.flatMap(({ items }, i) => (items?.length === 0 ? [i] : []));
     for (const i of empty) {

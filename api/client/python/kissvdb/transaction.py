@@ -209,7 +209,7 @@ class Transaction:
         """Write up to 10,000 vectors as one operation. A refused point fails the transaction."""
         items = [point(p) for p in points]
         if not items:
-            # Nodes refuse an empty batch. Send a delete that matches nothing instead, so that later
+            # Older nodes refuse an empty batch. Send a delete that matches nothing, so that later
             # operations keep their indexes.
             self.delete_vectors(collection, {"$id": ""})
             return
