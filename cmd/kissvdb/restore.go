@@ -59,9 +59,10 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	case c.Into != nil:
 		return c.copyParts(ctx, p, to)
-	case c.Only != nil || c.As != nil || c.Overwrite || c.DryRun:
+	case c.Only != nil || c.As != nil || c.Overwrite || c.KeepOrphans || c.DryRun:
 		return &usageError{"--into",
-			"is required with --only, --as, --overwrite and --dry-run: the URL of the cluster to copy to"}
+			"is required with --only, --as, --overwrite, --keep-orphans and --dry-run: " +
+				"the URL of the cluster to copy to"}
 	case c.DataDir == "":
 		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
 	}

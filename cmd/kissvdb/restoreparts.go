@@ -25,6 +25,8 @@ type PartialRestore struct {
 	APIKey    Secret    `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" group:"Into a running cluster:" help:"Its API key, or a token."`
 	TLSCA     Path      `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"Into a running cluster:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
 	TLSCert   Path      `env:"TLS_CERT" placeholder:"FILE" group:"Into a running cluster:" help:"A certificate to accept for any host, such as that of the node on this machine."`
+
+	KeepOrphans bool `group:"Into a running cluster:" help:"Write SQL rows even if they violate a foreign key."`
 	Scratch
 }
 
@@ -126,7 +128,9 @@ func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
 	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && newEnvironment(p.Environ)["DATA_DIR"] == "":
 		return nil, &usageError{"--into", "excludes --data-dir, --if-empty, --if-exists and --if-node"}
 	}
-	restore := &transfer.Restore{Overwrite: c.Overwrite, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr)}
+	restore := &transfer.Restore{
+		Overwrite: c.Overwrite, KeepOrphans: c.KeepOrphans, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr),
+	}
 	for _, text := range c.Only {
 		pattern, err := transfer.ParsePattern(text)
 		if err != nil {

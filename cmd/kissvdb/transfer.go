@@ -73,6 +73,7 @@ type importCommand struct {
 	Resume       bool   `help:"Continue an import of this file that was interrupted."`
 
 	SkipExisting bool `help:"Keep what exists: skip rows whose id, or whose primary or unique key in SQL, is in use."`
+	KeepOrphans  bool `help:"Write SQL rows even if they violate a foreign key, as SQLite does by default."`
 }
 
 // Help returns the long text of --help.
@@ -97,7 +98,8 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 		IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
 		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
 		Records: c.Records, VectorColumn: c.VectorColumn, ExtendedJSON: c.ExtendedJSON, Null: c.Null,
-		SkipExisting: c.SkipExisting, Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
+		SkipExisting: c.SkipExisting, KeepOrphans: c.KeepOrphans,
+		Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if err != nil && done.Written == 0 {
 		return optionError(err)

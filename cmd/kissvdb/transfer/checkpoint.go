@@ -24,9 +24,9 @@ type checkpoint struct {
 	// Staged is true if an SQL script was first run in a temporary SQLite database, and the import reads
 	// from that database.
 	Staged bool
-	// Aborted lists the idempotency keys of requests that an operator has aborted. A resumed import must
-	// not reuse these keys, because the cluster would return the stored error instead of running the
-	// request.
+	// Aborted lists the idempotency keys of requests that an operator has aborted, or that have ended the
+	// import by violating a foreign key. A resumed import must not reuse these keys, because the cluster would
+	// return the stored error instead of running the request.
 	Aborted []string `json:",omitempty"`
 
 	resumed bool

@@ -19,6 +19,8 @@ type copier struct {
 	*client.Client
 	// overwrite makes the copier replace existing rows with the same id instead of skipping them.
 	overwrite bool
+	// keepOrphans makes the copier write SQL rows even if they violate a foreign key.
+	keepOrphans bool
 	// dryRun makes the copier only count rows. Rows that already exist count as skipped.
 	dryRun bool
 	notes  io.Writer
@@ -94,7 +96,7 @@ func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error)
 	*c.bar = *newBar(c.bar.out, int64(set.size-kept))
 	defer c.bar.clear()
 	im := &importer{
-		Import: &Import{Client: c.Client, SkipExisting: !c.overwrite},
+		Import: &Import{Client: c.Client, SkipExisting: !c.overwrite, KeepOrphans: c.keepOrphans},
 		model:  m, unit: set.name, notes: c.notes, checkpoint: &checkpoint{Key: keyPrefix + rand.Text()},
 	}
 	im.progress = func() { c.bar.show(int64(im.checkpoint.Rows), im.checkpoint.Rows) }

@@ -36,6 +36,7 @@ type Import struct {
 	ExtendedJSON bool // convert MongoDB's Extended JSON to plain values
 
 	SkipExisting bool // skip rows whose id or key already exists
+	KeepOrphans  bool // write SQL rows even if they violate a foreign key
 
 	Resume bool      // continue an interrupted import of the same file
 	Report io.Writer // receives notes, warnings and a line for each rejected row
@@ -90,6 +91,9 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 	if im.NewIDs && (im.IDColumn != "" || run.model.ids() == nil) {
 		return Result{}, &OptionError{"--new-ids", "is for keys, documents and vectors, and excludes --id-column"}
 	}
+	if im.KeepOrphans && run.model.ids() != nil {
+		return Result{}, &OptionError{"--keep-orphans", "is for sql and sql/TABLE"}
+	}
 	if v, ok := run.model.(*vectors); ok {
 		v.column = im.VectorColumn
 	} else if im.VectorColumn != "" {
@@ -109,7 +113,7 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 	bar.size = run.src.size
 	run.progress = func() { bar.show(run.src.read, run.checkpoint.Written+run.checkpoint.Skipped) }
 	if err := run.load(ctx, format); err != nil {
-		return run.checkpoint.Result, err
+		return run.checkpoint.Result, im.suggestKeepOrphans(err)
 	}
 	return run.checkpoint.Result, run.checkpoint.remove()
 }

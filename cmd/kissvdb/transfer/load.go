@@ -116,7 +116,7 @@ func (im *importer) loadScript(ctx context.Context) error {
 			return err
 		// The dump is too large for one request, and its data violates a foreign key. Importing it in
 		// several transactions would fail partway, so send the original script in one request.
-		case s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
+		case !im.KeepOrphans && s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
 			return im.sendScript(ctx)
 		}
 	}
@@ -140,7 +140,8 @@ func (im *importer) mergeFile(ctx context.Context, f *sqliteFile) error {
 	if err != nil {
 		return err
 	}
-	m, err := planMerge(ctx, &copier{Client: im.Client, notes: im.notes, bar: im.bar}, f, objects)
+	c := &copier{Client: im.Client, keepOrphans: im.KeepOrphans, notes: im.notes, bar: im.bar}
+	m, err := planMerge(ctx, c, f, objects)
 	if err != nil {
 		return err
 	}
@@ -223,9 +224,19 @@ func (im *importer) sendScript(ctx context.Context) error {
 }
 
 func (im *importer) run(ctx context.Context, script string) error {
+	added := 0
+	if im.KeepOrphans {
+		// Replace the PRAGMA with which a dump begins, so that its statements keep their numbers.
+		rest, replaced := strings.CutPrefix(script, checkKeysLast+";")
+		if script = uncheckedKeys + ";" + rest; !replaced {
+			added = 1
+		}
+	}
 	done, err := withMaxTimeout(im.Client).Script(ctx, script, nil)
 	if err == nil {
-		im.checkpoint.Written = done.Statements
+		im.checkpoint.Written = done.Statements - added
+	} else if added > 0 && errors.Is(err, client.ErrSQLite) {
+		return fmt.Errorf("%w (--keep-orphans has added one statement before the script)", err)
 	}
 	return err
 }

@@ -207,7 +207,7 @@ func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]clie
 	if m.dryRun {
 		return nil, nil
 	}
-	b := &batch{frame: m.frame(names...)}
+	b := &batch{frame: m.frame(names...), keepOrphans: m.keepOrphans}
 	for _, sql := range sql {
 		b.statements = append(b.statements, client.Statement{SQL: sql})
 	}

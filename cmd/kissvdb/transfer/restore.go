@@ -25,6 +25,8 @@ type Restore struct {
 	// Overwrite replaces existing items with the same id, as well as existing indexes, triggers and views.
 	// By default they are kept.
 	Overwrite bool
+	// KeepOrphans writes SQL rows even if they violate a foreign key.
+	KeepOrphans bool
 	// DryRun only counts the items and writes nothing. Existing items count as skipped.
 	DryRun bool
 
@@ -100,7 +102,7 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	bar := newBar(r.Bar, 0)
 	c := &copier{
 		Client:    r.Client.Linearizable(),
-		overwrite: r.Overwrite, dryRun: r.DryRun,
+		overwrite: r.Overwrite, keepOrphans: r.KeepOrphans, dryRun: r.DryRun,
 		notes: bar.above(r.Report), bar: bar,
 	}
 	file, err := openSQLite(from.SQLFile, "ro")

@@ -31,7 +31,8 @@ type batch struct {
 	client.Tx
 	statements []client.Statement
 
-	keep bool // whether existing items are kept rather than overwritten
+	keep        bool // whether existing items are kept rather than overwritten
+	keepOrphans bool // whether SQL rows may violate foreign keys
 	// alone, if not nil, writes a row in a separate request. A model sets it for a write that a transaction
 	// cannot express.
 	alone func(context.Context, *client.Client) error
@@ -63,7 +64,11 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 		return c.Commit(ctx, &b.Tx)
 	}
 	// Defer foreign key checks, because a row may reference a later row in the same batch.
-	before = slices.Insert(before, 0, client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"})
+	pragma := "PRAGMA defer_foreign_keys=ON"
+	if b.keepOrphans {
+		pragma = uncheckedKeys
+	}
+	before = slices.Insert(before, 0, client.Statement{SQL: pragma})
 	all := slices.Concat(before, b.statements, after)
 	done, err := withMaxTimeout(c).ExecAll(ctx, all...)
 	var refused *client.Error
@@ -178,7 +183,7 @@ func (w *writer) dropExisting(ctx context.Context) (err error) {
 // row and retries with the remaining rows.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	for {
-		b := &batch{keep: w.SkipExisting}
+		b := &batch{keep: w.SkipExisting, keepOrphans: w.KeepOrphans}
 		rows = slices.DeleteFunc(rows, func(r row) bool {
 			if r.err == nil {
 				r.err = w.model.write(b, r)
@@ -213,7 +218,7 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 				w.count(&rows[i], b.keep && b.results != nil && b.results[i].RowsAffected == 0)
 			}
 			return nil
-		case wasAborted(err):
+		case wasAborted(err), rows[0].needsOwnBatch() && concernsForeignKey(err):
 			w.checkpoint.Aborted = append(w.checkpoint.Aborted, key)
 			return errors.Join(fmt.Errorf("%s: %w", w.where(&rows[0]), err), w.checkpoint.save())
 		case b.keep && exists(err):
@@ -241,7 +246,7 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 }
 
 // nextKey increments w.attempts and returns the idempotency key for the next transaction. It skips the keys
-// of requests that an operator has aborted.
+// in checkpoint.Aborted.
 func (w *writer) nextKey() string {
 	for {
 		w.attempts++
@@ -258,7 +263,7 @@ func (w *writer) writeEach(ctx context.Context, rows []row) error {
 	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(Concurrency)
 	for i, r := range rows {
-		b := &batch{keep: true}
+		b := &batch{keep: true, keepOrphans: w.KeepOrphans}
 		outcomes[i] = w.model.write(b, r)
 		if seen[r.id] {
 			outcomes[i] = client.ErrAlreadyExists
@@ -335,7 +340,7 @@ func (w *writer) reject(r *row, err error) {
 	}
 	w.checkpoint.Rejected++
 	if !w.repeats.add(r.line, err) {
-		fmt.Fprintf(w.notes, "%s: %v\n", w.where(r), err)
+		fmt.Fprintf(w.notes, "%s: %v\n", w.where(r), w.suggestKeepOrphans(err))
 	}
 }
 
