@@ -103,6 +103,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if err != nil {
 		return err
 	}
+	defer awaitRestarted(ctx, dir)
 	defer group.Stop()
 	for _, node := range nodes {
 		if node.Process, err = group.Start(node.id, c.arguments(node, nodes)); err != nil {
@@ -229,6 +230,7 @@ func (k *devKey) inShell() string { return "$(cat " + child.ShellWord(k.file) + 
 
 // assignments returns the "NAME=value " prefix for a shell command that restarts a node. The prefix
 // contains the keys and the node settings found in environ, except for the OTLP headers, which are secret.
+// It also makes the node stop together with this process.
 func (c *devCommand) assignments(environ []string) (string, error) {
 	parser, err := newParser(&commandLine{}, nil, io.Discard, func(int) {})
 	if err != nil {
@@ -245,6 +247,7 @@ func (c *devCommand) assignments(environ []string) (string, error) {
 		}
 	}
 	var text strings.Builder
+	text.WriteString(devRecordVariable + "=" + child.ShellWord(devRecordPath(fmt.Sprint(c.Port))) + " ")
 	env := newEnvironment(environ)
 	for _, name := range names {
 		if value := env[name]; value != "" {

@@ -20,7 +20,8 @@ import (
 var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid (\d+)$`)
 
 // TestDev starts a "kissvdb dev" cluster and kills its first node. It checks that commands keep working,
-// that the printed restart command brings the node back, and that stopping "kissvdb dev" stops all nodes.
+// that the printed restart command brings the node back, and that stopping "kissvdb dev" stops all nodes,
+// including the restarted one.
 func TestDev(t *testing.T) {
 	port := freePorts(t, 3)
 	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "CLUSTER_BIND=127.0.0.1:1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
@@ -55,7 +56,11 @@ func TestDev(t *testing.T) {
 			return code == exitOK
 		})
 	}
-	restartFromShell(t, dev.stdout.String(), nodes[0][2])
+	command := restartFromShell(t, dev.stdout.String(), nodes[0][2])
+	testenv.Eventually(t, "the node has stopped", func() bool { return !portOpen(nodes[0][2]) })
+	_, end := paste(t, command)
+	defer end()
+	testenv.Eventually(t, "the node is back", func() bool { return portOpen(nodes[0][2]) })
 	if code := dev.stop(t); code != exitOK {
 		t.Errorf("exit %d", code)
 	}
@@ -98,8 +103,8 @@ func TestDevFallback(t *testing.T) {
 }
 
 // restartFromShell runs the restart command that "kissvdb dev" printed for n1, in a shell without any
-// kissvdb environment variables.
-func restartFromShell(t *testing.T, printed, port string) {
+// kissvdb environment variables. It stops the node again, and returns the command.
+func restartFromShell(t *testing.T, printed, port string) string {
 	t.Helper()
 	_, command, found := strings.Cut(printed, "in another terminal, with:\n  ")
 	command, _, _ = strings.Cut(command, "\n")
@@ -133,6 +138,7 @@ func restartFromShell(t *testing.T, printed, port string) {
 	if status, answer := request(t, "GET", url+"k", ""); status != 503 {
 		t.Errorf("a node without the key serves: %d %s", status, answer)
 	}
+	return command
 }
 
 // paste runs command in a shell without any kissvdb environment variables.

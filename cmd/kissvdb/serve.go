@@ -77,6 +77,8 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	manager := systemd.New(newEnvironment(p.Environ), log)
 	ctx, end := p.notifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
 	defer end()
+	ctx, stopped := followDev(ctx, newEnvironment(p.Environ)[devRecordVariable], string(c.DataDir))
+	defer stopped()
 	go manager.Watch(ctx)
 	if !c.awaitOwnNames(ctx, log, net.Listen) {
 		return nil
