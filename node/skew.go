@@ -69,11 +69,20 @@ func (skew ClockSkew) warning() string {
 	}
 	// Warn about the store's time only if it also differs from the voters' clocks.
 	if wrong := skew.Store - skew.Voters; skew.Store.Abs() > storeTolerance && wrong.Abs() > storeTolerance {
-		warnings = append(warnings, fmt.Sprintf(
-			"the clock of this machine is %s the store's time, which moves only slowly: run NTP on all machines",
-			describeSkew(skew.Store)))
+		warnings = append(warnings, storeWarning(skew.Store))
 	}
 	return strings.Join(warnings, "; ")
+}
+
+// storeWarning describes the effect and the remedy if the machines' clocks are ahead of the store's time by d.
+func storeWarning(d time.Duration) string {
+	tense, remedy := "past", "stop all nodes, delete the file "+clockFile+" in each data directory, and start them"
+	if d < 0 { // The store's time never goes back, not even in a restore.
+		tense, remedy = "future", "wait ten times that long, or export the data and import it into a new cluster"
+	}
+	return fmt.Sprintf("the clock of this machine is %s the store's time, so CURRENT_TIMESTAMP and 'now' in SQL "+
+		"are in the %s: if the machines' clocks are right, %s (see docs/EMERGENCIES.md#clocks)",
+		describeSkew(d), tense, remedy)
 }
 
 // describeSkew returns a phrase such as "3s ahead of".
