@@ -975,6 +975,42 @@ class Patience {
   }
 }
 
+// A browser's limit on connections. Over plain HTTP, all its tabs share six connections to each host and port, and
+// every stream occupies one of them.
+
+/** @type {Set<Connection>} The open streams of all clients of this page. Those of other tabs are unknown. */
+const openStreams = new Set();
+
+/** Returns whether the limit applies to a node.
+ *  @type {(node: Node) => boolean} */
+function hasFewSockets({ url }) { return globalThis.location !== undefined && url.startsWith('http:'); }
+
+/** Returns how many of a node's limited connections the streams of this page occupy.
+ *  @type {(node: Node) => number} */
+function occupiedSockets(node) {
+  return hasFewSockets(node) ? [...openStreams].filter(stream => stream.node.url === node.url).length : 0;
+}
+
+/** Counts the connection of a stream until the returned connection is closed.
+ *  @type {(connection: Connection) => Connection} */
+function occupySocket(connection) {
+  if (hasFewSockets(connection.node)) openStreams.add(connection);
+  const close = () => {
+    openStreams.delete(connection);
+    connection.close();
+  };
+  return { ...connection, close };
+}
+
+/** Returns the reason for abandoning a request. A page cannot tell a silent node from a lack of connections.
+ *  @type {(node: Node) => Error} */
+function abandonment(node) {
+  if (!hasFewSockets(node)) return new Error('the node does not work any more');
+  return new Error('the node does not work any more, or the browser has no free connection to it: over plain HTTP, '
+    + `all tabs share six, and each live view or stream takes one (${occupiedSockets(node)} in this tab); `
+    + 'close some, or use HTTPS');
+}
+
 // The choice of a node for each attempt of a call, and the watch over that attempt.
 
 /** The lowest bound on staleness that the nodes apply, in ms. Every stale node exceeds it. */
@@ -1030,13 +1066,31 @@ class Route {
    * aborts when the caller's does, or when the request should be abandoned.
    * @type {(interval: number, deadline: number, failures?: number) => Connection}
    */
-  connect(interval, deadline, failures = 0) {
-    const { nodes, options: { signal } } = this.#caller, node = this.#choose(failures);
+  connect(interval, deadline, failures = 0) { return this.#watch(this.#choose(failures), interval, deadline); }
+
+  /** Does what `connect` does, for a stream. If a browser limits the connections, it chooses the healthy node with the
+   *  fewest streams, so that other requests still get a connection.
+   *  @type {(interval: number) => Promise<Connection>} */
+  async connectStream(interval) {
+    const { nodes } = this.#caller;
+    /** @type {Node[]} */ let others = [];
+    if (occupiedSockets(nodes.current) > 0) {
+      this.#caller.learn();
+      others = await nodes.healthyOthers(this.#failed);
+    }
+    // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
+    const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
+    return occupySocket(this.#watch(node, interval, Infinity));
+  }
+
+  /** @type {(node: Node, interval: number, deadline: number) => Connection} */
+  #watch(node, interval, deadline) {
+    const { nodes, options: { signal } } = this.#caller;
     nodes.measure();
     const controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
-      if (await this.#shouldAbandon(node, deadline)) controller.abort(new Error('the node does not work any more'));
+      if (await this.#shouldAbandon(node, deadline)) controller.abort(abandonment(node));
     }, interval);
     signal?.addEventListener('abort', stop);
     if (signal?.aborted) stop();
@@ -2863,6 +2917,15 @@ class Nodes {
     return home?.standing.stale && !home.standing.silent ? home : this.current;
   }
 
+  /** Returns the healthy nodes, apart from the current one and those in `failed`. It waits for the first discovery.
+   *  @type {(failed: Node[]) => Promise<Node[]>} */
+  async healthyOthers(failed) {
+    await this.#discovering;
+    const others = this.#all.filter(node => node !== this.current && isCandidate(node, failed));
+    const healthy = await Promise.all(others.map(node => this.healthy(node)));
+    return others.filter((_, i) => healthy[i]);
+  }
+
   /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
     const near = nearest(this.#all.filter(isUsable)), { current } = this;
@@ -3367,7 +3430,7 @@ class Reconnector {
 
   connect() {
     this.#staleSince = -Infinity;
-    return this.#route.connect(STREAM_CHECK_INTERVAL, Infinity);
+    return this.#route.connectStream(STREAM_CHECK_INTERVAL);
   }
 
   /** Records that a node has accepted the stream.
@@ -3445,7 +3508,7 @@ async function* streamEvents(caller, options) {
   for (const reconnector = new Reconnector(caller); ;) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await reconnector.request({ ...selection, ...start, progress: 1 });
-    const connection = reconnector.connect();
+    const connection = await reconnector.connect();
     // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
     // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;

@@ -218,6 +218,34 @@ async function replacing(object, name, value, work) {
 
 /** These tests replace globals, and so run one at a time. */
 const exclusiveTests = {
+  async 'a page spreads its views over the healthy nodes'() {
+    const nodes = await startNodes(4), db = new KissVDB(nodes[0].url);
+    nodes[3].stale = true;
+    const streamsOf = async count => {
+      for (const node of nodes) node.received = [];
+      const views = Array.from({ length: count }, () => db.view());
+      await Promise.all(views.map(next));
+      await Promise.all(views.map(view => view.return()));
+      return nodes.map(node => node.requests('/v1/stream').length);
+    };
+    await replacing(globalThis, 'location', { origin: nodes[0].url }, async () => {
+      deepEqual(await streamsOf(6), [2, 2, 2, 0]);
+      deepEqual(await streamsOf(1), [1, 0, 0, 0]);
+    });
+    deepEqual(await streamsOf(6), [6, 0, 0, 0]);
+  },
+
+  async 'the error of a page names the limit on connections'() {
+    const [node] = await startNodes(1), db = new KissVDB(node.url, { retry_ms: 0 });
+    await replacing(globalThis, 'location', { origin: node.url }, async () => {
+      const view = db.view();
+      await next(view);
+      node.frozen = true;
+      await rejects(probesTimeOut.run(true, () => db.put('k', 1)), /no free connection.*1 in this tab/);
+      await view.return();
+    });
+  },
+
   async 'an incomplete list of members does not make the client forget a node'() {
     const faults = [
       node => { node.members = () => [{ id: 'n1', url: node.url }, { id: 'n2', url: '' }]; },

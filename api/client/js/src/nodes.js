@@ -106,6 +106,15 @@ export class Nodes {
     return home?.standing.stale && !home.standing.silent ? home : this.current;
   }
 
+  /** Returns the healthy nodes, apart from the current one and those in `failed`. It waits for the first discovery.
+   *  @type {(failed: Node[]) => Promise<Node[]>} */
+  async healthyOthers(failed) {
+    await this.#discovering;
+    const others = this.#all.filter(node => node !== this.current && isCandidate(node, failed));
+    const healthy = await Promise.all(others.map(node => this.healthy(node)));
+    return others.filter((_, i) => healthy[i]);
+  }
+
   /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
     const near = nearest(this.#all.filter(isUsable)), { current } = this;

@@ -62,7 +62,7 @@ export class Reconnector {
 
   connect() {
     this.#staleSince = -Infinity;
-    return this.#route.connect(STREAM_CHECK_INTERVAL, Infinity);
+    return this.#route.connectStream(STREAM_CHECK_INTERVAL);
   }
 
   /** Records that a node has accepted the stream.

@@ -1,5 +1,6 @@
 // The choice of a node for each attempt of a call, and the watch over that attempt.
 
+import { abandonment, occupiedSockets, occupySocket } from './sockets.js';
 import { aborted, until } from './wait.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
@@ -58,13 +59,31 @@ export class Route {
    * aborts when the caller's does, or when the request should be abandoned.
    * @type {(interval: number, deadline: number, failures?: number) => Connection}
    */
-  connect(interval, deadline, failures = 0) {
-    const { nodes, options: { signal } } = this.#caller, node = this.#choose(failures);
+  connect(interval, deadline, failures = 0) { return this.#watch(this.#choose(failures), interval, deadline); }
+
+  /** Does what `connect` does, for a stream. If a browser limits the connections, it chooses the healthy node with the
+   *  fewest streams, so that other requests still get a connection.
+   *  @type {(interval: number) => Promise<Connection>} */
+  async connectStream(interval) {
+    const { nodes } = this.#caller;
+    /** @type {Node[]} */ let others = [];
+    if (occupiedSockets(nodes.current) > 0) {
+      this.#caller.learn();
+      others = await nodes.healthyOthers(this.#failed);
+    }
+    // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
+    const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
+    return occupySocket(this.#watch(node, interval, Infinity));
+  }
+
+  /** @type {(node: Node, interval: number, deadline: number) => Connection} */
+  #watch(node, interval, deadline) {
+    const { nodes, options: { signal } } = this.#caller;
     nodes.measure();
     const controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
-      if (await this.#shouldAbandon(node, deadline)) controller.abort(new Error('the node does not work any more'));
+      if (await this.#shouldAbandon(node, deadline)) controller.abort(abandonment(node));
     }, interval);
     signal?.addEventListener('abort', stop);
     if (signal?.aborted) stop();

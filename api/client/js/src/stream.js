@@ -52,7 +52,7 @@ export async function* streamEvents(caller, options) {
   for (const reconnector = new Reconnector(caller); ;) {
     const from = cursor.at, start = snapshot ? { snapshot: 1, lastEventId: from } : { since: from };
     const request = await reconnector.request({ ...selection, ...start, progress: 1 });
-    const connection = reconnector.connect();
+    const connection = await reconnector.connect();
     // Use a short timeout while a view waits for the end of a transaction. If the transaction's last event is not
     // selected, nodes of version 0.2 report progress only after 15 s, but they report it at once on a new connection.
     let txEnd = 0;
