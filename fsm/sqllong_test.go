@@ -78,12 +78,12 @@ func TestLongTransactionSurvivesASnapshot(t *testing.T) {
 func TestStatementWithoutRoom(t *testing.T) {
 	t.Parallel()
 	// fullDisk returns a configuration whose disk space check passes once, and then fails the given number
-	// of times.
+	// of times. The first failure is measured twice, before and after the statement asks for room.
 	fullDisk := func(refusals int64) fsm.Config {
 		var checks atomic.Int64
 		cfg := onDisk(t.TempDir())
 		cfg.Space = space.New(func() uint64 {
-			if n := checks.Add(1); 1 < n && n <= 1+refusals {
+			if n := checks.Add(1); 1 < n && n <= 2+refusals {
 				return 0
 			}
 			return 1 << 40

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -30,6 +31,8 @@ const (
 	// background. lanePollTimeout is the base time limit of one poll.
 	lanePoll        = 5 * time.Millisecond
 	lanePollTimeout = 100 * time.Millisecond
+	// roomTimeout is how long the end of a statement waits for the members that are freeing disk space for it.
+	roomTimeout = 30 * time.Second
 	// maxPauseLag is the number of unapplied entries up to which a node asks the cluster to hold transactions back.
 	maxPauseLag = 32
 )
@@ -139,17 +142,43 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 // goroutines). took is how long that SQL ran on this node. awaitLanes returns an error if the leader or too
 // many voters lack the disk space, because committing the SQL would then stall the cluster.
 func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) *fault.Error {
-	undecided := func(m replication.MemberStatus) bool {
-		i := cluster.DecodeInfo(m.Info)
-		return i.SQLAwaitsRoom && !i.SQLNoRoom
-	}
-	for {
-		last := awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy })
-		// If the outcome depends on a member that is still freeing space, wait until it succeeds or gives up.
-		if refusal := checkRoom(last); refusal == nil || !slices.ContainsFunc(last, undecided) || ctx.Err() != nil {
+	short := false // whether a member has had to wait for disk space
+	for deadline := time.Now().Add(roomTimeout + 2*took); ; {
+		last := awaitMembers(ctx, members, took, func(i cluster.Info) bool {
+			short = short || i.SQLAwaitsRoom
+			return i.SQLBusy
+		})
+		refusal := checkRoom(last)
+		if !roomIsOpen(last, refusal, short) {
 			return refusal
 		}
+		if time.Now().After(deadline) || !task.Sleep(ctx, lanePoll) {
+			return cmp.Or(refusal, errRoomUnknown)
+		}
 	}
+}
+
+var errRoomUnknown = fault.New(fault.InsufficientStorage,
+	"the voters that were short of disk space for the statement have stopped answering")
+
+// roomIsOpen reports whether the result of checkRoom could still change. A refusal is not final while a member is
+// freeing space. After a member was short of space, the absence of a refusal counts only if a majority has answered.
+func roomIsOpen(members []replication.MemberStatus, refusal *fault.Error, short bool) bool {
+	voters, answered, waiting := 0, 0, false
+	for _, m := range members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if m.Reachable {
+			answered++
+		}
+		waiting = waiting || cluster.DecodeInfo(m.Info).SQLAwaitsRoom
+	}
+	if refusal != nil {
+		return waiting
+	}
+	return short && answered <= voters/2
 }
 
 // checkRoom returns an error if the leader lacks the disk space for the running SQL. It also returns an error if

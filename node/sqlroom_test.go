@@ -24,3 +24,16 @@ func TestLeaderAndMajorityNeedRoom(t *testing.T) {
 		}
 	}
 }
+
+// TestSilenceIsNoRoom checks that a poll which the followers miss does not commit a statement for which they were
+// short of space.
+func TestSilenceIsNoRoom(t *testing.T) {
+	members := []replication.MemberStatus{{Role: "leader", Voter: true, Reachable: true}, {Voter: true}, {Voter: true}}
+	if !roomIsOpen(members, checkRoom(members), true) {
+		t.Error("the statement is decided by the leader alone")
+	}
+	members[1].Reachable = true
+	if roomIsOpen(members, checkRoom(members), true) {
+		t.Error("the statement waits although a majority has finished it")
+	}
+}

@@ -76,9 +76,11 @@ func (g *diskGuard) checkSpace() *fault.Error {
 func (g *diskGuard) findRoom(bytes int64) error {
 	disk, uncommitted := g.w.location.space, g.lane.queries
 	if !g.lane.approved && !record.FreesSpace(g.step.Exec) {
+		if disk.Check(bytes, false) == nil {
+			return nil
+		}
 		g.lane.awaitsRoom.Store(true)
 		err := disk.MakeRoom(uncommitted, bytes, roomPatience)
-		g.lane.awaitsRoom.Store(err != nil) // After a refusal, the rollback takes a while to become an Excess.
 		if err == nil || uncommitted.Err() == nil {
 			return err
 		}

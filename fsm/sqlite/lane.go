@@ -151,7 +151,7 @@ func (l *Lane) Outcome(ctx context.Context, step uint64) (o Outcome, err error) 
 type Progress struct {
 	Done       int           // number of steps that have run
 	Busy       bool          // there are steps to run
-	AwaitsRoom bool          // true while a step waits for the node to free disk space
+	AwaitsRoom bool          // true if Busy is, and the Lane has had to wait for disk space
 	Unchecked  bool          // true if foreign keys must be checked with a record.StepCheck before the commit
 	Took       time.Duration // the total running time of the steps so far
 	Excess     *Excess       // nil unless a step has exceeded a cost limit
@@ -170,7 +170,7 @@ func (l *Lane) Progress() Progress {
 	return Progress{
 		Done:       n,
 		Busy:       n < len(l.steps) && l.err == nil,
-		AwaitsRoom: n < len(l.steps) && l.awaitsRoom.Load(),
+		AwaitsRoom: n < len(l.steps) && l.err == nil && l.awaitsRoom.Load(),
 		Unchecked:  last.unchecked,
 		Excess:     last.Excess,
 		Took:       l.took,

@@ -18,7 +18,7 @@ type Stats struct {
 	Locked  bool // true if a transaction or a slow request holds the write lock
 	Busy    bool // true if statements are running or waiting to run in the background
 	NoRoom  bool // true if the background statements have stopped because the disk is full
-	// AwaitsRoom is true if the background statements are waiting for the node to free disk space.
+	// AwaitsRoom is true if the background statements are unfinished, and have had to wait for disk space.
 	AwaitsRoom bool
 }
 

@@ -40,7 +40,7 @@ type Info struct {
 
 	// SQLNoRoom is true if the member has no disk space for the SQL that runs in the background.
 	SQLNoRoom bool `json:"sql_no_room,omitempty"`
-	// SQLAwaitsRoom is true if that SQL is waiting for the member to free disk space.
+	// SQLAwaitsRoom is true if that SQL is unfinished, and has had to wait for disk space.
 	SQLAwaitsRoom bool `json:"sql_awaits_room,omitempty"`
 	// DiskFull is true if the member has no disk space even for writes that free space.
 	DiskFull bool `json:"disk_full,omitempty"`
