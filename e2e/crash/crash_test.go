@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/nodetest"
 )
@@ -43,6 +44,11 @@ func TestSnapshots(t *testing.T) {
 
 func playSnapshots(p *player) {
 	m := p.victim
+	// The debt for the initial data would start the cleaner, whose snapshots rewrite more than this scenario expects.
+	m.snapshot(p.t)
+	testenv.Eventually(p.t, "the debt to be paid", func() bool {
+		return m.Reserves.Resources().DiskReserve < space.Reserve+2<<20
+	})
 	m.free.Store(routineSpace)
 	p.putKeys(0, keys)
 	m.snapshot(p.t)
