@@ -49,6 +49,7 @@ groups:
         expr: |
           kissvdb_disk_free_bytes < kissvdb_disk_reserve_bytes
             or kissvdb_memory_live_bytes > 0.7 * (kissvdb_memory_limit_bytes > 0)
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no space for more data"
