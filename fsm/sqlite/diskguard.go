@@ -76,11 +76,14 @@ func (g *diskGuard) checkSpace() *fault.Error {
 func (g *diskGuard) findRoom(bytes int64) error {
 	disk, uncommitted := g.w.location.space, g.lane.queries
 	if !g.lane.approved && !record.FreesSpace(g.step.Exec) {
-		if disk.Check(bytes, false) == nil {
+		// The debt already includes the growth of the file for earlier commits.
+		earlier := max(g.w.growth.usedAtStart*pageSize-sizeOnDisk(g.w.location.path), 0)
+		own := max(bytes-earlier, checkedBytes)
+		if disk.Check(own, false) == nil {
 			return nil
 		}
 		g.lane.awaitsRoom.Store(true)
-		err := disk.MakeRoom(uncommitted, bytes, roomPatience)
+		err := disk.MakeRoom(uncommitted, own, roomPatience)
 		if err == nil || uncommitted.Err() == nil {
 			return err
 		}
