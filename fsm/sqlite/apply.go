@@ -86,7 +86,7 @@ func (s *Store) beginEntry(index uint64) error {
 		return nil
 	}
 	var err error
-	s.entry.saved, err = s.w.loadResults(index)
+	s.entry.saved, err = s.w.replayLog.loadResults(index)
 	return err
 }
 
@@ -126,7 +126,7 @@ func (s *Store) Flush() error {
 	case e.records == 0:
 		return nil
 	case e.at.entry > s.replayUntil:
-		return s.fatal(s.w.saveResults(e.at, e.results, s.replayFloor()))
+		return s.fatal(s.w.replayLog.saveResults(e.at, e.results, s.replayFloor()))
 	case e.saved.chain != e.at.chain || e.saved.reader.Len() > 0:
 		return s.fatal(errDiverged)
 	}

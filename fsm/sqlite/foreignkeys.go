@@ -18,9 +18,20 @@ import (
 // maxViolations is the maximum number of rows that a foreign key error lists.
 const maxViolations = 5
 
-// foreignKeys holds the foreign key settings that a client has changed. They last until the end of the
-// record or, for a transaction that spans entries, until the end of that transaction.
+// foreignKeys enforces the foreign keys on a writing connection.
 type foreignKeys struct {
+	c             *conn
+	log           *changeLog
+	newBudget     func() *budget // returns the budget for a check
+	schemaChanged func()
+
+	keySettings
+	orphans []tableOrphans // the counts of noteOrphans, or nil if there were no orphans
+}
+
+// keySettings holds the foreign key settings that a client has changed. They last until the end of the
+// record or, for a transaction that spans entries, until the end of that transaction.
+type keySettings struct {
 	off          bool
 	wereOff      bool
 	deferred     bool
@@ -28,93 +39,91 @@ type foreignKeys struct {
 }
 
 // perform carries out the action of x, a statement that is not passed to SQLite, such as PRAGMA foreign_keys.
-func (w *writer) perform(x *record.SQLStatement) error {
-	keys := &w.keys
+func (k *foreignKeys) perform(x *record.SQLStatement, format uint64) error {
 	switch x.Action {
 	case record.SQLForeignKeysOff:
-		return w.turnForeignKeysOff(string(x.SQL))
+		return k.turnOff(string(x.SQL), format)
 	case record.SQLForeignKeysOn:
-		keys.off = false
-		return w.enforceForeignKeys(true)
+		k.off = false
+		return k.enforce(true)
 	case record.SQLDeferForeignKey:
-		keys.deferred = true
-		return w.c.db.Exec("PRAGMA defer_foreign_keys=1")
+		k.deferred = true
+		return k.c.db.Exec("PRAGMA defer_foreign_keys=1")
 	}
 	return nil
 }
 
-// turnForeignKeysOff carries out the given PRAGMA foreign_keys.
-func (w *writer) turnForeignKeysOff(pragma string) error {
-	keys := &w.keys
+// turnOff carries out the given PRAGMA foreign_keys.
+func (k *foreignKeys) turnOff(pragma string, format uint64) error {
 	switch {
-	case w.format < record.FormatOrphans:
+	case format < record.FormatOrphans:
 	case syntax.KeepsOrphans(pragma):
-		if err := w.allowOrphans(); err != nil {
+		if err := k.allowOrphans(); err != nil {
 			return err
 		}
-		keys.keepsOrphans = true
-	case !keys.wereOff:
-		if err := w.noteOrphans(); err != nil {
+		k.keepsOrphans = true
+	case !k.wereOff:
+		if err := k.noteOrphans(); err != nil {
 			return err
 		}
 	}
-	keys.off, keys.wereOff = true, true
-	return w.enforceForeignKeys(false)
+	k.off, k.wereOff = true, true
+	return k.enforce(false)
 }
 
-// enforceForeignKeys turns foreign key enforcement on or off. Unlike PRAGMA foreign_keys, it works inside a
+// enforce turns foreign key enforcement on or off. Unlike PRAGMA foreign_keys, it works inside a
 // transaction.
-func (w *writer) enforceForeignKeys(on bool) error {
-	w.log.forgetStatements()
-	_, err := w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, on)
+func (k *foreignKeys) enforce(on bool) error {
+	k.log.forgetStatements()
+	_, err := k.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, on)
 	return err
 }
 
-// resetForeignKeys resets the foreign key settings.
-func (w *writer) resetForeignKeys() (err error) {
-	keys := w.keys
-	w.keys, w.orphans = foreignKeys{}, nil
-	if keys.off {
-		err = w.enforceForeignKeys(true)
+// reset restores the default foreign key settings.
+func (k *foreignKeys) reset() (err error) {
+	was := k.keySettings
+	k.keySettings, k.orphans = keySettings{}, nil
+	if was.off {
+		err = k.enforce(true)
 	}
-	if keys.deferred {
-		err = errors.Join(err, w.c.db.Exec("PRAGMA defer_foreign_keys=0"))
+	if was.deferred {
+		err = errors.Join(err, k.c.db.Exec("PRAGMA defer_foreign_keys=0"))
 	}
 	return err
 }
 
-// checkForeignKeys refuses a record that leaves rows that violate a foreign key.
-func (w *writer) checkForeignKeys(format uint64) error {
+// check refuses a record that leaves rows that violate a foreign key.
+func (k *foreignKeys) check(format uint64) error {
 	exact := format >= record.FormatExactForeignKeys
-	deferred, postponed := w.c.host.Violations()
+	deferred, postponed := k.c.host.Violations()
 	switch {
 	// SQLite's violation count is unreliable if enforcement was off, so all rows are checked below.
-	case exact && w.keys.wereOff:
+	case exact && k.wereOff:
 	case deferred > 0 || postponed > 0 || exact && deferred+postponed != 0:
 		return errForeignKey
-	case !w.keys.wereOff:
+	case !k.wereOff:
 		return nil
 	}
-	return w.c.bounded(w.newBudget(), func() error {
+	return k.c.bounded(k.newBudget(), func() error {
 		if exact {
-			if err := w.checkReplayLogChildren(); err != nil {
+			if err := k.checkReplayLogChildren(); err != nil {
 				return err
 			}
 		}
 		switch {
-		case w.keys.keepsOrphans:
+		case k.keepsOrphans:
 			return nil
-		case w.orphans != nil:
-			return w.checkOrphans()
+		case k.orphans != nil:
+			return k.checkOrphans()
 		}
-		return w.checkAllRows()
+		return k.checkAllRows()
 	})
 }
 
 // checkAllRows returns a refusal if a row of any table violates a foreign key.
-func (w *writer) checkAllRows() error {
+func (k *foreignKeys) checkAllRows() error {
 	var broken []string
-	err := w.c.queryEach("PRAGMA foreign_key_check", func(check *sqlite3.Stmt) error {
+	err := k.c.queryEach("PRAGMA foreign_key_check", func(check *sqlite3.Stmt) error {
 		if len(broken) == maxViolations {
 			broken = append(broken, "and more")
 			return errEnough
@@ -134,17 +143,17 @@ func (w *writer) checkAllRows() error {
 
 // checkReplayLogChildren returns a refusal if any row has a foreign key that references the replay log.
 // Each node prunes the replay log independently, so such a row would be a violation on some nodes only.
-func (w *writer) checkReplayLogChildren() error {
+func (k *foreignKeys) checkReplayLogChildren() error {
 	const children = "SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%" + replayTable + "%'"
-	return w.c.queryEach(children, func(row *sqlite3.Stmt) error {
+	return k.c.queryEach(children, func(row *sqlite3.Stmt) error {
 		table := sqlite3.QuoteIdentifier(row.ColumnText(0))
-		return w.c.queryEach("PRAGMA main.foreign_key_list("+table+")", func(key *sqlite3.Stmt) error {
+		return k.c.queryEach("PRAGMA main.foreign_key_list("+table+")", func(key *sqlite3.Stmt) error {
 			if !syntax.IsStoreTable(key.ColumnText(2)) {
 				return nil
 			}
 			column := sqlite3.QuoteIdentifier(key.ColumnText(3))
 			refers := "SELECT 1 FROM main." + table + " WHERE " + column + " NOT NULL"
-			return w.c.queryEach(refers, func(*sqlite3.Stmt) error { return errReservedTable })
+			return k.c.queryEach(refers, func(*sqlite3.Stmt) error { return errReservedTable })
 		})
 	})
 }

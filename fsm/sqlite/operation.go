@@ -177,7 +177,7 @@ func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	if err := w.prepareCommit(); err != nil || op.open {
 		return err
 	}
-	if err := w.checkForeignKeys(op.format); err != nil {
+	if err := w.keys.check(op.format); err != nil {
 		return err
 	}
 	if op.format >= record.FormatExactForeignKeys {
@@ -211,7 +211,7 @@ func (w *writer) endRecord(op operation, err error) error {
 	if op.open {
 		return err
 	}
-	return cmp.Or(w.resetForeignKeys(), err)
+	return cmp.Or(w.keys.reset(), err)
 }
 
 // setFormat switches the writer to the record format of op, and starts capturing changes. A change of

@@ -29,27 +29,27 @@ type tableOrphans struct {
 }
 
 // allowOrphans marks the database, unless it has the mark already.
-func (w *writer) allowOrphans() error {
-	if marks, err := w.c.countRows(sqlOrphansMark); marks > 0 || err != nil {
+func (k *foreignKeys) allowOrphans() error {
+	if marks, err := k.c.countRows(sqlOrphansMark); marks > 0 || err != nil {
 		return err
 	}
-	w.schema = true
-	return w.c.db.Exec(sqlMarkOrphans)
+	k.schemaChanged()
+	return k.c.db.Exec(sqlMarkOrphans)
 }
 
 // noteOrphans counts the orphans that exist when a transaction first turns foreign keys off.
-func (w *writer) noteOrphans() error {
-	if marks, err := w.c.countRows(sqlOrphansMark); marks == 0 || err != nil {
+func (k *foreignKeys) noteOrphans() error {
+	if marks, err := k.c.countRows(sqlOrphansMark); marks == 0 || err != nil {
 		return err
 	}
-	if deferred, postponed := w.c.host.Violations(); deferred != 0 || postponed != 0 {
+	if deferred, postponed := k.c.host.Violations(); deferred != 0 || postponed != 0 {
 		return nil // The transaction has caused violations itself, which must not be taken for existing orphans.
 	}
-	return w.c.bounded(w.newBudget(), func() error {
-		tables, err := w.c.countOrphans()
+	return k.c.bounded(k.newBudget(), func() error {
+		tables, err := k.c.countOrphans()
 		violates := func(t tableOrphans) bool { return t.count > 0 || t.invalid != nil }
 		if err == nil && slices.ContainsFunc(tables, violates) {
-			w.orphans = tables
+			k.orphans = tables
 		}
 		return err
 	})
@@ -57,14 +57,14 @@ func (w *writer) noteOrphans() error {
 
 // checkOrphans returns a refusal if a table has more orphans than noteOrphans has found. The tables that were absent
 // or empty may have as many orphans as the other tables have lost, so that a table can be renamed or copied.
-func (w *writer) checkOrphans() error {
-	tables, err := w.c.countOrphans()
+func (k *foreignKeys) checkOrphans() error {
+	tables, err := k.c.countOrphans()
 	if err != nil {
 		return err
 	}
 	earlier := map[string]tableOrphans{}
 	var added int64
-	for _, t := range w.orphans {
+	for _, t := range k.orphans {
 		earlier[syntax.FoldName(t.table)] = t
 		added -= t.count
 	}

@@ -93,9 +93,12 @@ func (p position) extend(index uint64, now int64, rec []byte) uint64 {
 	return record.Chain(p.chain, head[:], rec)
 }
 
+// replayLog reads and writes the replay log on a writing connection.
+type replayLog struct{ c *conn }
+
 // lastPosition returns the position of the database.
-func (w *writer) lastPosition() (position, error) {
-	row, err := w.c.queryRow("SELECT entry, chain FROM " + replayTable + " ORDER BY entry DESC LIMIT 1")
+func (l replayLog) lastPosition() (position, error) {
+	row, err := l.c.queryRow("SELECT entry, chain FROM " + replayTable + " ORDER BY entry DESC LIMIT 1")
 	if row == nil || err != nil {
 		return position{}, err
 	}
@@ -130,21 +133,21 @@ func (s *Store) hasPosition(p position) (bool, error) {
 
 // saveResults adds the results of an entry to the replay log, within that entry's transaction. It also
 // deletes up to maxPruned old entries whose log index is less than the parameter pruned.
-func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
+func (l replayLog) saveResults(at position, results []byte, pruned uint64) error {
 	// The combined results of an entry may exceed the size limit for a client's values.
-	w.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
-	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
+	l.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
+	defer l.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	// Disable foreign keys while writing the replay log. A client may have declared a foreign key that
 	// references this table, and that key must not interfere.
-	defer w.c.host.SuspendForeignKeys()()
-	err := w.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
+	defer l.c.host.SuspendForeignKeys()()
+	err := l.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
 	if err != nil {
 		return err
 	}
 	if pruned == 0 {
 		return nil
 	}
-	return w.c.exec("DELETE FROM main."+replayTable+" WHERE entry < ? "+
+	return l.c.exec("DELETE FROM main."+replayTable+" WHERE entry < ? "+
 		"AND entry IN (SELECT entry FROM main."+replayTable+" ORDER BY entry LIMIT ?)",
 		pruned, uint64(maxPruned))
 }
@@ -156,10 +159,10 @@ type savedResults struct {
 }
 
 // loadResults reads an entry of the replay log.
-func (w *writer) loadResults(entry uint64) (savedResults, error) {
-	w.c.db.Limit(sqlite3.LIMIT_LENGTH, 1<<30)
-	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
-	row, err := w.c.queryRow("SELECT chain, results FROM "+replayTable+" WHERE entry = ?", entry)
+func (l replayLog) loadResults(entry uint64) (savedResults, error) {
+	l.c.db.Limit(sqlite3.LIMIT_LENGTH, 1<<30)
+	defer l.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
+	row, err := l.c.queryRow("SELECT chain, results FROM "+replayTable+" WHERE entry = ?", entry)
 	if err != nil {
 		return savedResults{}, err
 	}

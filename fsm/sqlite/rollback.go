@@ -224,7 +224,7 @@ func (w *writer) attach(keep bool) error {
 	w.ctx, w.detached, w.aborted, w.large = context.Background(), false, false, keep
 	w.trusted = false
 	if keep {
-		return w.resetForeignKeys()
+		return w.keys.reset()
 	}
 	return w.discard()
 }
@@ -257,7 +257,7 @@ func (w *writer) rollbackAll() error {
 			return w.reconnect()
 		}
 	}
-	return errors.Join(w.resetForeignKeys(), w.reloadSchema(), w.begin())
+	return errors.Join(w.keys.reset(), w.reloadSchema(), w.begin())
 }
 
 // spill writes the changed pages to the WAL, so that the commit has little left to do.

@@ -53,7 +53,7 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	case step.Op == record.StepExec:
 		res, o.changes, err = s.exec(step)
 	case step.Op == record.StepCheck:
-		res.Fault, err = s.endAfter(recovering(func() error { return s.w.checkForeignKeys(step.Format) }))
+		res.Fault, err = s.endAfter(recovering(func() error { return s.w.keys.check(step.Format) }))
 	default:
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))
@@ -101,7 +101,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	if err != nil {
 		return record.Result{}, nil, err
 	}
-	keys := s.w.keys
+	keys := s.w.keys.keySettings
 	all, f, err := s.w.exec(operation{
 		x: &x, format: step.Format, now: step.Time, seed: step.Seed, limits: step.Limits,
 		counters: s.counters, shared: s.shared, open: s.shared == nil, approved: s.approved,
@@ -111,7 +111,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 		// A refused record also ends the transaction if it has changed the foreign key settings. Otherwise
 		// nodes could diverge: a node that has to rebuild the transaction on a new connection reruns only
 		// the successful records, and would lose the changed settings.
-		s.ended = err != nil || s.shared != nil || s.w.aborted || ExceedsLimit(f) || s.w.keys != keys
+		s.ended = err != nil || s.shared != nil || s.w.aborted || ExceedsLimit(f) || s.w.keys.keySettings != keys
 		return res, nil, err
 	}
 	s.counters = all.counters

@@ -146,7 +146,7 @@ func (s *Store) open() error {
 		return err
 	}
 	w.meterScale, w.onWrite, w.onRefusedStep = s.cfg.MeterScale, s.cfg.OnWrite, s.cfg.OnRefusedStep
-	newest, err := w.lastPosition()
+	newest, err := w.replayLog.lastPosition()
 	if err != nil {
 		return errors.Join(err, w.close())
 	}

@@ -26,7 +26,7 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 	if x.Action == record.SQLRun {
 		res, err = w.runStatement(op, index, left)
 	} else {
-		err = w.perform(x)
+		err = w.keys.perform(x, w.format)
 	}
 	if err == nil && x.ExpectRows.Set && res.RowsAffected != x.ExpectRows.Value {
 		err = fault.New(fault.RowsMismatch,

@@ -32,6 +32,8 @@ type writer struct {
 	c         *conn
 	space     int64 // the size of the connection's address space in bytes
 	log       *changeLog
+	replayLog replayLog
+	keys      foreignKeys
 	pages     int // the number of pages in the WAL, or 0 if only the next commit will tell
 	growth    growth
 	dirty     dirtyPages
@@ -42,10 +44,8 @@ type writer struct {
 	mark      int         // the savepoint's index in w.done, or -1 if there is no savepoint
 	marked    bool        // true once the savepoint at w.mark exists in SQLite, where it is created lazily
 	schema    bool        // the current entry has changed the schema
-	keys      foreignKeys
-	orphans   []tableOrphans // the counts of noteOrphans, or nil if there were no orphans
-	temporary bool           // the current transaction may have temporary objects
-	format    uint64         // the record format of the last record
+	temporary bool        // the current transaction may have temporary objects
+	format    uint64      // the record format of the last record
 
 	temporaryPages int                // the page limit for temporary objects that useTemporary has set
 	approved       bool               // true while liftLimits is in effect
@@ -119,7 +119,8 @@ func (w *writer) tryConnect() error {
 	c.host.Written = w.dirty.add
 	w.c, w.log = c, &changeLog{c: c}
 	w.growth.connect(c)
-	w.keys, w.orphans = foreignKeys{}, nil
+	w.replayLog = replayLog{c}
+	w.keys = foreignKeys{c: c, log: w.log, newBudget: w.newBudget, schemaChanged: func() { w.schema = true }}
 	c.host.MayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
 	c.host.Updated = w.log.digestUpdate
 	return w.begin()
