@@ -35,6 +35,8 @@ type diskGuard struct {
 	// within this size.
 	walBytes int64
 	refused  *fault.Error // set once a check has found too little disk space
+	// startedOver is true if the Lane has already rolled its transaction back once to empty the WAL.
+	startedOver bool
 }
 
 // allows is called before each read or write of a file, and reports whether the access may proceed.
@@ -79,8 +81,8 @@ func (g *diskGuard) findRoom(bytes int64) error {
 		// The debt already includes the growth of the file for earlier commits.
 		earlier := max(g.w.growth.usedAtStart*pageSize-sizeOnDisk(g.w.location.path), 0)
 		own := max(bytes-earlier, checkedBytes)
-		if disk.Check(own, false) == nil {
-			return nil
+		if err := disk.Check(own, false); err == nil || g.shouldStartOver() {
+			return err
 		}
 		g.lane.awaitsRoom.Store(true)
 		err := disk.MakeRoom(uncommitted, own, roomPatience)
@@ -89,6 +91,12 @@ func (g *diskGuard) findRoom(bytes int64) error {
 		}
 	}
 	return disk.Check(bytes+logRoom, true)
+}
+
+// shouldStartOver reports whether a lack of space calls for Lane.startOver, because earlier transactions have left an
+// oversized WAL. Once the commit is in the log, Store.rerunApproved empties the WAL instead.
+func (g *diskGuard) shouldStartOver() bool {
+	return g.walBytes > busyWALBytes && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
 }
 
 // shrinkWAL truncates the WAL to free the space of a background transaction, which must already have been

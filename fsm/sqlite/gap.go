@@ -174,6 +174,13 @@ func (g *gaps) state() gapState {
 	return g.reported
 }
 
+// count returns the number of users of the given kind.
+func (g *gaps) count(kind useKind) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.counts[kind]
+}
+
 // await blocks until ready returns true or ctx is done, and returns the state at that time.
 func (g *gaps) await(ctx context.Context, ready func(gapState) bool) gapState {
 	g.mu.Lock()

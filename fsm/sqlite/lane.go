@@ -50,6 +50,7 @@ type Lane struct {
 	approved    bool // true if the steps run without cost limits
 
 	readers       *readers
+	checkpointer  *checkpointer   // nil until the lane is started
 	ctx           context.Context // canceled when the lane is closed
 	cancel        context.CancelFunc
 	queries       context.Context // the context of queries; canceled as soon as a commit begins
@@ -225,9 +226,11 @@ func (l *Lane) failure() error {
 	return l.err
 }
 
-// start starts the goroutine.
-func (l *Lane) start(s *session, k *checkpointer) {
-	l.done = make(chan struct{})
+// start starts the goroutine, which takes w over.
+func (l *Lane) start(w *writer, k *checkpointer) {
+	s := new(session)
+	s.begin(w, l)
+	l.checkpointer, l.done = k, make(chan struct{})
 	go func() {
 		defer close(l.done)
 		// The WAL cannot restart within a transaction, so a gap for which queries are waiting comes first. A
@@ -253,14 +256,7 @@ func (l *Lane) runAll() (err error) {
 
 // run waits for the step at index n, and runs it.
 func (l *Lane) run(n int) error {
-	var step Step
-	err := l.await(l.ctx, func() bool {
-		if n == len(l.steps) || l.err != nil {
-			return false
-		}
-		step = l.steps[n]
-		return true
-	})
+	err := l.await(l.ctx, func() bool { return n < len(l.steps) && l.err == nil })
 	if err != nil {
 		return err
 	}
@@ -270,13 +266,10 @@ func (l *Lane) run(n int) error {
 		return err
 	}
 	began := time.Now()
-	o, err := s.guarded(&step, func() (Outcome, error) {
-		o, err := s.run(&step)
-		if err == nil && !o.Ended && time.Since(began) > LongStep {
-			err = s.w.spill()
-		}
-		return o, err
-	})
+	o, err := l.runStep(s, n)
+	if err == nil && o.Excess.LacksRoom() && s.guard.shouldStartOver() {
+		o, err = l.startOver(s, n)
+	}
 	if err != nil {
 		l.fail(err)
 		l.fileFailed.Store(s.w.c.host.IOErr != nil)
@@ -291,6 +284,41 @@ func (l *Lane) run(n int) error {
 		}
 	})
 	return err
+}
+
+// step returns the step at index n.
+func (l *Lane) step(n int) Step {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.steps[n]
+}
+
+// runStep runs the step at index n.
+func (l *Lane) runStep(s *session, n int) (Outcome, error) {
+	step, began := l.step(n), time.Now()
+	return s.guarded(&step, func() (Outcome, error) {
+		o, err := s.run(&step)
+		if err == nil && !o.Ended && time.Since(began) > LongStep {
+			err = s.w.spill()
+		}
+		return o, err
+	})
+}
+
+// startOver handles a lack of disk space at the step with index n. The WAL cannot restart within a transaction, so
+// startOver ends the transaction, empties the WAL, and runs the steps up to n again. It returns the last outcome.
+func (l *Lane) startOver(s *session, n int) (o Outcome, err error) {
+	l.awaitsRoom.Store(true)
+	if err := s.end(false); err != nil {
+		return o, err
+	}
+	s.begin(s.w, l)
+	s.guard.startedOver = true
+	err = l.checkpointer.drainWAL(l.queries, s.w)
+	for i := 0; i <= n && err == nil && l.ctx.Err() == nil; i++ {
+		o, err = l.runStep(s, i)
+	}
+	return o, err
 }
 
 // keep stores o, and evicts the oldest results while their total size exceeds maxLaneResults. It is called

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // YieldQuery delays a new query while the store waits for the running queries to end, so that the WAL can restart. It
@@ -84,7 +87,55 @@ func (s *Store) emptyWAL() error {
 	k := s.checkpointer
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return s.w.maintain(func(w *writer) error {
+	return k.truncate(s.w)
+}
+
+// drainWAL is like Store.emptyWAL, but for a Lane, whose commit or rollback ends ctx and must not be delayed. It leaves
+// the copying to the background checkpointer, and waits for snapshots and short readers. Nothing is committed meanwhile,
+// so readers that begin after the checkpoint do not use the WAL, and need not be held back.
+func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
+	ctx, cancel := context.WithTimeout(ctx, roomPatience)
+	defer cancel()
+	for lastView := time.Now(); ; {
+		if k.copyAll(ctx) && k.mu.TryLock() {
+			err := k.truncate(w)
+			k.mu.Unlock()
+			if err != nil || sizeOnDisk(w.location.path+"-wal") == 0 {
+				return err
+			}
+		}
+		if k.gaps.count(useView) > 0 {
+			lastView = time.Now()
+		}
+		if time.Since(lastView) > MaxGapWait || !task.Sleep(ctx, space.Poll) {
+			return nil
+		}
+	}
+}
+
+// copyAll requests a checkpoint, and reports whether it has copied the whole WAL. Unlike request, it returns as soon as
+// ctx is done.
+func (k *checkpointer) copyAll(ctx context.Context) bool {
+	result := make(chan bool, 1)
+	go func() {
+		var complete bool
+		err := k.request(ctx, func(int) error {
+			complete = true
+			return nil
+		})
+		result <- complete && err == nil
+	}()
+	select {
+	case complete := <-result:
+		return complete
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// truncate shortens the WAL as far as its readers allow. It is called with mu held.
+func (k *checkpointer) truncate(w *writer) error {
+	return w.maintain(func(w *writer) error {
 		// Remove the unused end of the file first, because the checkpoint may need room to enlarge the database.
 		if wal := w.location.path + "-wal"; w.pages > 0 && sizeOnDisk(wal) > w.walBytes() {
 			if err := os.Truncate(wal, w.walBytes()); err != nil {

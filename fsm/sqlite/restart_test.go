@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 )
 
 const (
+	sqlRewritten = "CREATE TABLE t AS SELECT 0 n, zeroblob(3900) b FROM generate_series(1, 750)"
 	// sqlRewrite adds about 3 MiB to the WAL, and writesPerWAL such statements make its restart due.
 	sqlRewrite   = "UPDATE t SET n = n + 1"
 	writesPerWAL = 22
@@ -25,7 +27,7 @@ func walTest(t *testing.T, test func(*testing.T, *replica)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, t.TempDir())
-		r.must(sql("CREATE TABLE t AS SELECT 0 n, zeroblob(3900) b FROM generate_series(1, 750)"))
+		r.must(sql(sqlRewritten))
 		test(t, r)
 	})
 }
@@ -213,20 +215,25 @@ func TestWALShrinksUnderLoadOnFullDisk(t *testing.T) {
 	})
 }
 
+// limitWAL gives the replica an empty database on a disk that is full whenever the WAL exceeds the given size.
+func (r *replica) limitWAL(mebibytes int64) {
+	r.close()
+	s, err := sqlite.Open(sqlite.Config{Path: r.path, Space: space.New(func() uint64 {
+		if r.walMiB() > mebibytes {
+			return 0
+		}
+		return 1 << 40
+	})})
+	r.check(err)
+	r.Store, r.Runner = s, s.Runner()
+	r.check(r.Start())
+}
+
 // TestWALGivesWayToCommittedStatement commits a statement that fits on the disk only if the WAL returns its space,
 // which a Pin prevents at first.
 func TestWALGivesWayToCommittedStatement(t *testing.T) {
 	walTest(t, func(t *testing.T, r *replica) {
-		r.close()
-		s, err := sqlite.Open(sqlite.Config{Path: r.path, Space: space.New(func() uint64 {
-			if r.walMiB() > 20 {
-				return 0
-			}
-			return 1 << 40
-		})})
-		r.check(err)
-		r.Store, r.Runner = s, s.Runner()
-		r.check(r.Start())
+		r.limitWAL(20)
 		r.createBulk("first", 1)
 		pin := r.Pin()
 		defer pin.Release()
@@ -241,9 +248,59 @@ func TestWALGivesWayToCommittedStatement(t *testing.T) {
 		defer time.AfterFunc(10*time.Second, r.StopWaiting).Stop()
 		r.commitLane()
 		r.expectQuery("SELECT count(*) FROM first", "88")
-		_, err = pin.Query(t.Context(), &sqlite.Query{SQLStatement: stmt("SELECT 1")})
+		_, err := pin.Query(t.Context(), &sqlite.Query{SQLStatement: stmt("SELECT 1")})
 		if !errors.Is(err, sqlite.ErrOutdated) {
 			t.Errorf("a query of the lost version: %v", err)
 		}
 	})
+}
+
+// TestWALGivesWayToOpenTransaction runs a transaction that begins while a snapshot reads a long WAL, and that fits on
+// the disk only without that WAL.
+func TestWALGivesWayToOpenTransaction(t *testing.T) {
+	for _, ending := range []string{"the snapshot ends", "the snapshot goes on", "the transaction is rolled back"} {
+		t.Run(ending, func(t *testing.T) {
+			walTest(t, func(t *testing.T, r *replica) { testWALGivesWay(t, r, ending) })
+		})
+	}
+}
+
+func testWALGivesWay(t *testing.T, r *replica, ending string) {
+	r.limitWAL(120)
+	r.must(sql(sqlRewritten))
+	r.rewrite(1)
+	snapshot, err := r.Freeze(false)
+	r.check(err)
+	release := sync.OnceFunc(func() { r.check(snapshot.Release()) })
+	defer release()
+	r.rewrite(2 * writesPerWAL)
+	l := r.startRewrite()
+	insert := sql("INSERT INTO t SELECT -1, zeroblob(1000000) FROM generate_series(1, 78)")
+	l.Add(sqlite.Step{Op: record.StepExec, Exec: insert, Format: r.format})
+	synctest.Wait()
+	if p := l.Progress(); !p.AwaitsRoom {
+		t.Fatalf("the transaction does not wait for the snapshot: %+v", p)
+	}
+	rows, rewrites := 750, 1+2*writesPerWAL
+	switch began := time.Now(); ending {
+	case "the snapshot ends":
+		time.AfterFunc(2*sqlite.MaxGapWait, release)
+		if r.check(l.Wait(t.Context())); l.Progress().Excess != nil {
+			t.Fatal(l.Progress().Excess.Result.Fault)
+		}
+		r.commitLane()
+		rows, rewrites = rows+78, rewrites+1
+	case "the snapshot goes on":
+		if r.check(l.Wait(t.Context())); !l.Progress().Excess.LacksRoom() {
+			t.Error("the transaction has filled the disk")
+		}
+		r.check(r.RollbackLane())
+	default:
+		if r.check(r.RollbackLane()); time.Since(began) > 0 {
+			t.Errorf("the rollback has waited for %v", time.Since(began))
+		}
+	}
+	r.rewrite(1)
+	r.expectQuery("SELECT count(*) FROM t", strconv.Itoa(rows))
+	r.expectQuery("SELECT max(n) FROM t", strconv.Itoa(rewrites+1))
 }

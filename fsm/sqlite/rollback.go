@@ -215,7 +215,7 @@ func (w *writer) control(sql string) error {
 }
 
 // detach hands the writer over to a Lane, which uses it on a background goroutine. ctx is the Lane's
-// context. detach is called between entries.
+// context. The writer's transaction must be empty.
 func (w *writer) detach(ctx context.Context) { w.ctx, w.detached, w.mark = ctx, true, -1 }
 
 // attach takes the writer back from a Lane's background goroutine. It rolls back the Lane's transaction

@@ -29,6 +29,15 @@ type session struct {
 	marks    []effect // the value of effect at each open savepoint
 }
 
+// begin hands w over to l, and resets the session to the state before the first step of l.
+func (s *session) begin(w *writer, l *Lane) {
+	*s = session{w: w, approved: l.approved, guard: diskGuard{w: w, lane: l}}
+	if l.slowRequest {
+		s.shared = w.recordBudget(l.step(0).Format)
+	}
+	w.detach(l.ctx)
+}
+
 // effect summarizes the changes that the steps of a transaction have made so far.
 type effect struct {
 	total   record.SQLTotal

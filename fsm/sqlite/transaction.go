@@ -50,13 +50,7 @@ func (s *Store) StartLane() error {
 			return s.fatal(err)
 		}
 	}
-	session := &session{w: s.w, approved: s.lane.approved}
-	session.guard = diskGuard{w: s.w, lane: s.lane}
-	if s.lane.slowRequest {
-		session.shared = s.w.recordBudget(s.lane.steps[0].Format)
-	}
-	s.w.detach(s.lane.ctx)
-	s.lane.start(session, s.checkpointer)
+	s.lane.start(s.w, s.checkpointer)
 	return nil
 }
 
