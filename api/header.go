@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // Header values. They are shared by all responses and must not be modified.
@@ -39,17 +40,23 @@ type commonHeaders struct {
 	clusterID func() string
 	// cluster caches the result of clusterID as the value of the Kiss-Cluster header.
 	cluster atomic.Pointer[[]string]
+	// skewedTime returns the store's time if it differs from the machine's clock. It then replaces that clock in
+	// the Date header, from which clients take the timestamps of their idempotency keys.
+	skewedTime func() (now time.Time, skewed bool)
 
 	// idPrefix is a random prefix for the request ids that this process generates.
 	idPrefix string
 	requests atomic.Uint64
 }
 
-func newCommonHeaders(nodeID string, clusterID func() string, origins []string) *commonHeaders {
+func newCommonHeaders(n *node.Node, origins []string) *commonHeaders {
 	var random [6]byte
 	rand.Read(random[:]) // crypto/rand.Read never fails.
 	idPrefix := hex.EncodeToString(random[:]) + "-"
-	return &commonHeaders{cors: newCORS(origins), node: []string{nodeID}, clusterID: clusterID, idPrefix: idPrefix}
+	return &commonHeaders{
+		cors: newCORS(origins), node: []string{n.ID()}, idPrefix: idPrefix,
+		clusterID: n.ServedCluster, skewedTime: n.Health.SkewedStoreTime,
+	}
 }
 
 // set sets the headers of the response to r, and returns the request id.
@@ -64,6 +71,9 @@ func (c *commonHeaders) set(header http.Header, r *http.Request) (requestID stri
 	header["Cache-Control"] = noStore
 	if cluster := c.clusterValue(); cluster != nil {
 		header["Kiss-Cluster"] = cluster
+	}
+	if now, skewed := c.skewedTime(); skewed {
+		header.Set("Date", now.UTC().Format(http.TimeFormat))
 	}
 	c.cors.apply(header, r)
 	return requestID

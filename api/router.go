@@ -60,7 +60,7 @@ type exchange struct {
 func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set) *router {
 	rr := &router{
 		mux:       chi.NewRouter(),
-		headers:   newCommonHeaders(n.ID(), n.ServedCluster, cfg.CORSOrigins),
+		headers:   newCommonHeaders(n, cfg.CORSOrigins),
 		auth:      newAuthenticator(cfg, n.Health.MissingKey),
 		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),

@@ -224,7 +224,7 @@ var testImports = map[string][]string{
 	"api/client":           {"internal/fault", "internal/ports"},
 	"api/coding":           {"api/wire", "internal/fault"},
 	"api/hrana":            {"node/nodetest"},
-	"cmd/kissvdb":          {"internal/ports"},
+	"cmd/kissvdb":          {"api/client/sqldriver", "internal/ports"},
 	"cmd/kissvdb/systemd":  {"node"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -31,6 +32,8 @@ type Health struct {
 	backups   *backup.Service
 	started   time.Time
 	extra     func() []Check // additional checks from Config.Checks
+
+	storeReading atomic.Pointer[storeReading] // the cache of SkewedStoreTime
 }
 
 // Live reports whether this process can still work. If not, only a restart helps.

@@ -48,6 +48,32 @@ func (h *Health) ClockSkew() ClockSkew {
 	return skew
 }
 
+// storeReading is a comparison of the store's time with this machine's clock.
+type storeReading struct {
+	taken  time.Time
+	store  time.Time
+	skewed bool
+}
+
+// SkewedStoreTime returns the store's time if it is known to differ from this machine's clock by more than
+// storeTolerance. It compares the clocks once a second, so it is cheap enough for every request.
+func (h *Health) SkewedStoreTime() (now time.Time, skewed bool) {
+	r := h.storeReading.Load()
+	if r == nil || time.Since(r.taken) > time.Second {
+		own := h.store.Reading()
+		if !own.Sure {
+			return time.Time{}, false
+		}
+		r = &storeReading{taken: time.Now(), store: time.UnixMicro(own.Store)}
+		r.skewed = r.store.Sub(time.UnixMicro(own.Wall)).Abs() > storeTolerance
+		h.storeReading.Store(r)
+	}
+	if !r.skewed {
+		return time.Time{}, false
+	}
+	return r.store.Add(time.Since(r.taken)), true
+}
+
 func (h *Health) checkClock() Check {
 	skew := h.ClockSkew()
 	detail := fmt.Sprintf("%.1f s ahead of most voters", skew.Voters.Seconds())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"database/sql"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/kissvdb/kissvdb/api/client/sqldriver"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
@@ -27,23 +29,13 @@ func serveWithWrongTime(t *testing.T, dir string, ahead time.Duration, remedy st
 		t.Fatal(err)
 	}
 	r, port = serveOnFreePort(t, "--node-id", "n1", "--data-dir", dir, "--sqlite-enabled")
-	execWithoutKey(t, port, "CREATE TABLE t AS SELECT 'kept' AS a")
+	expectAt(t, port, "", "sql", "CREATE TABLE t AS SELECT 'kept' AS a")
 	testenv.Eventually(t, "the warning", func() bool {
 		_, answer := request(t, "GET", "http://127.0.0.1:"+port+"/readyz", "")
 		return strings.Contains(answer, "CURRENT_TIMESTAMP") && strings.Contains(answer, remedy)
 	})
 	expectTime(t, port, "wrong")
 	return r, port
-}
-
-// execWithoutKey runs a statement without an idempotency key, which a store in the future would refuse as too old.
-func execWithoutKey(t *testing.T, port, sql string) string {
-	t.Helper()
-	status, answer := request(t, "POST", "http://127.0.0.1:"+port+"/v1/sql/exec", `{"sql":"`+sql+`"}`)
-	if status != 200 {
-		t.Fatalf("%s: %d %s", sql, status, answer)
-	}
-	return answer
 }
 
 // expectAt runs a command against the node at port, and checks that its output contains want.
@@ -58,11 +50,28 @@ func expectAt(t *testing.T, port, want string, args ...string) {
 func expectTime(t *testing.T, port, want string) {
 	t.Helper()
 	verdict := "iif(abs(unixepoch(CURRENT_TIMESTAMP) - unixepoch('" + time.Now().Format(time.RFC3339) + "')) < 600, 'right', 'wrong') AS v"
-	if answer := execWithoutKey(t, port, "UPDATE t SET a = a RETURNING "+verdict); !strings.Contains(answer, want) {
-		t.Errorf("the time of a write is not %s: %s", want, answer)
-	}
+	expectAt(t, port, want, "sql", "UPDATE t SET a = a RETURNING "+verdict)
+	expectTransaction(t, port)
 	expectAt(t, port, want, "sql", "SELECT "+verdict)
 	expectAt(t, port, "kept", "get", "k")
+}
+
+// expectTransaction checks that a client can commit a transaction as its first call.
+func expectTransaction(t *testing.T, port string) {
+	t.Helper()
+	db, err := sql.Open("kissvdb", "http://127.0.0.1:"+port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	tx, err := db.BeginTx(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = tx.ExecContext(t.Context(), "UPDATE t SET a = a")
+	if err := errors.Join(err, tx.Commit()); err != nil {
+		t.Errorf("the transaction has failed: %v", err)
+	}
 }
 
 // TestStoreTimeBehind follows the warning's remedy for clocks that have stepped forward.
