@@ -27,7 +27,7 @@ func meantBy(name string) []string {
 
 // seenMembers records the fields of one JSON object.
 type seenMembers struct {
-	known     uint64 // bit i is set if the object has the field Members[i] of its shape
+	known     uint64 // bit i is set if the object has a value other than null for Members[i] of its shape
 	misnomers []string
 }
 

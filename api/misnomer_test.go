@@ -26,6 +26,8 @@ func TestMisnomers(t *testing.T) {
 		a := f.post(tt.path+"?strict=1", fmt.Sprintf(tt.body, wrong))
 		a.want(t, 400, "invalid_argument")
 		a.contains(t, `\"`+tt.right+`\"`)
+		beside := fmt.Sprintf("%s,%q:null", wrong, tt.right)
+		f.post(tt.path+"?strict=1", fmt.Sprintf(tt.body, beside)).want(t, 400, "invalid_argument")
 		for query, members := range map[string]string{"": wrong, "?strict=1": wrong + "," + right} {
 			a := f.post(tt.path+query, fmt.Sprintf(tt.body, members))
 			if a.status != 200 || a.header.Get("Kiss-Ignored") != tt.wrong {

@@ -144,7 +144,9 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape, seen *seenMemb
 		return c.checkInner(d, inner)
 	}
 	if i := slices.Index(s.Members, string(name)); i >= 0 {
-		seen.known |= 1 << i
+		if d.PeekKind() != 'n' {
+			seen.known |= 1 << i
+		}
 		_, err = d.ReadValue()
 		return err
 	}
