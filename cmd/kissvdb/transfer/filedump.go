@@ -26,7 +26,7 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 		var indexes, settings []dumpStatement
 		for i, obj := range objects {
 			if obj.table != nil {
-				if err := f.chooseColumns(ctx, obj); err != nil {
+				if err := f.chooseColumns(ctx, obj, inParts); err != nil {
 					yield(dumpStatement{}, err)
 					return
 				}
@@ -81,10 +81,10 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	return nil
 }
 
-// chooseColumns decides which columns the INSERT statements for a table list. If the rows would get
+// chooseColumns decides which columns the INSERT statements for a table list. If the rows could get
 // different rowids when inserted, it adds the rowid to the column list. Otherwise it marks the table as
 // needing no column list.
-func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) error {
+func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject, inParts bool) error {
 	t := obj.table
 	if virtualTable.MatchString(obj.sql) || t.name == sequenceTable {
 		return nil
@@ -97,9 +97,9 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) error 
 	if aliased, err := hasRowidAlias(ctx, f, t.name); err != nil || aliased {
 		return err
 	}
-	// Inserting the rows in order reproduces rowids that run from 1 without gaps. The query avoids indexes, which
-	// may be damaged.
-	t.positional = f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
+	// Inserting the rows in order reproduces rowids that run from 1 without gaps, but an import in parts goes on
+	// after a rejected row. The query avoids indexes, which may be damaged.
+	t.positional = !inParts && f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
 		" NOT INDEXED HAVING count(*) = 0 OR min("+rowid+") = 1 AND max("+rowid+") = count(*)")
 	if !t.positional {
 		t.columns = slices.Insert(t.columns, 0, rowid)

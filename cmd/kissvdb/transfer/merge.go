@@ -62,9 +62,9 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 		}
 		for _, parent := range obj.table.parents {
 			wanted := schemaObject{name: parent}
-			if findObject(m.objects, wanted) == nil && findObject(target, wanted) == nil {
-				return nil, fmt.Errorf("sql/%s references sql/%s, which the cluster does not have: copy that too",
-					obj.name, parent)
+			if !c.keepOrphans && findObject(m.objects, wanted) == nil && findObject(target, wanted) == nil {
+				return nil, fmt.Errorf("sql/%s references sql/%s, which the cluster does not have: "+
+					"copy that too, or pass --keep-orphans", obj.name, parent)
 			}
 		}
 		if m.tables[obj.name], err = newMergeTable(ctx, m, obj, existing); err != nil {

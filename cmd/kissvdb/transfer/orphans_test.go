@@ -72,3 +72,30 @@ func TestResumeKeepingOrphans(t *testing.T) {
 	}
 	expectText(t, selectText(t, im.Client, "SELECT * FROM r"), "[1 2][2 9]")
 }
+
+// TestAddRejectedOrphans checks that a second import adds exactly the rejected rows to a table without a primary key.
+func TestAddRejectedOrphans(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	file := sqliteBytes(t, `CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES(1), (2);
+		CREATE TABLE c(p REFERENCES p); INSERT INTO c VALUES(9), (1), (2);`+largeTable())
+	importText(t, c, "sql", "a.db", file, Import{})
+	expectText(t, selectText(t, c, "SELECT rowid, p FROM c"), "[2 1][3 2]")
+	importText(t, c, "sql", "a.db", file, Import{SkipExisting: true, KeepOrphans: true})
+	expectText(t, selectText(t, c, "SELECT rowid, p FROM c"), "[1 9][2 1][3 2]")
+}
+
+// TestMergeOrphansOfDroppedTable merges a table whose foreign key references a table that exists nowhere.
+func TestMergeOrphansOfDroppedTable(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	file := sqliteBytes(t, "CREATE TABLE c(id INTEGER PRIMARY KEY, p REFERENCES gone); INSERT INTO c VALUES(1, 9)")
+	for _, merge := range []bool{false, true} {
+		if _, report := importText(t, c, "sql", "a.db", file, Import{SkipExisting: merge}); !mentions(report, "--keep-orphans") {
+			t.Errorf("the refusal does not name the option: %s", report)
+		}
+	}
+	_, report := importText(t, c, "sql", "a.db", file, Import{SkipExisting: true, KeepOrphans: true})
+	expectText(t, report, "")
+	expectText(t, selectText(t, c, "SELECT * FROM c"), "[1 9]")
+}
