@@ -97,9 +97,12 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject, inPart
 	if aliased, err := hasRowidAlias(ctx, f, t.name); err != nil || aliased {
 		return err
 	}
-	// Inserting the rows in order reproduces rowids that run from 1 without gaps, but an import in parts goes on
-	// after a rejected row. The query avoids indexes, which may be damaged.
-	t.positional = !inParts && f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
+	// An import in parts goes on after a rejected row. The following rows must keep their rowids if a later merge has
+	// no primary key to recognize them by.
+	mustKeep := inParts && !f.exists(ctx, "SELECT 1 FROM pragma_table_info("+literal(quote(t.name))+") WHERE pk")
+	// Inserting the rows in order reproduces rowids that run from 1 without gaps. The query avoids indexes, which
+	// may be damaged.
+	t.positional = !mustKeep && f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
 		" NOT INDEXED HAVING count(*) = 0 OR min("+rowid+") = 1 AND max("+rowid+") = count(*)")
 	if !t.positional {
 		t.columns = slices.Insert(t.columns, 0, rowid)
