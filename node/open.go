@@ -190,6 +190,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		MachineVersion: fsm.Version,
 		LogEnds:        b.store.LogEnds,
 		BackgroundTime: b.store.SQL().BackgroundTime,
+		BeforeSnapshot: func(ctx context.Context) { reserve.AwaitWAL(ctx, b.store, b.disk.Account) },
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
 		Pace:           b.pace,

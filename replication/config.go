@@ -64,6 +64,8 @@ type Config struct {
 	LogEnds func(index uint64)
 	// BackgroundTime is machine.Config.BackgroundTime, and may be nil.
 	BackgroundTime func() time.Duration
+	// BeforeSnapshot is snapshot.Config.Prepare, and may be nil.
+	BeforeSnapshot func(context.Context)
 	// Divergence handles a Machine whose state differs from the leader's.
 	Divergence Divergence
 	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the

@@ -257,7 +257,7 @@ func (r *Replica) wire(reroute task.Signal) {
 
 	r.Snapshots = snapshot.New(snapshot.Config{
 		Retention: cfg.Retention, ID: cfg.ID, Raft: r.raft, Storage: r.storage, Machine: r.machine,
-		Cost: cfg.Machine.SnapshotCost, Space: cfg.Disk.Space, Members: r.Members.List,
+		Cost: cfg.Machine.SnapshotCost, Prepare: cfg.BeforeSnapshot, Space: cfg.Disk.Space, Members: r.Members.List,
 		Tasks: r.tasks, Logger: log,
 	})
 	r.Backups = &Backups{

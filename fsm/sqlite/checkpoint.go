@@ -46,6 +46,7 @@ type checkpointer struct {
 
 	requests chan func()
 	early    atomic.Bool // set by Store.ShareGap until the next commit
+	draining atomic.Bool // true during drainWAL
 
 	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
 	pages    int // the size after the last commit

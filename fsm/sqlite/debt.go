@@ -26,6 +26,12 @@ func (s *Store) UsedBytes() int64 { return s.pages.used.Load() * pageSize }
 // WALBytes returns the size of the WAL's file. It is safe for concurrent use.
 func (s *Store) WALBytes() int64 { return sizeOnDisk(s.location.path + "-wal") }
 
+// WALWillShrink reports whether work is in progress after which the WAL can return its space. It is safe for concurrent
+// use.
+func (s *Store) WALWillShrink() bool {
+	return s.checkpointer.large.Load() > 0 || s.checkpointer.draining.Load()
+}
+
 // Waste returns how many bytes further thorough snapshots could free. It is safe for concurrent use.
 func (s *Store) Waste() int64 { return s.copy.Waste() }
 

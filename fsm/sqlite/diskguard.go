@@ -20,6 +20,10 @@ const (
 	logRoom = 80 << 20
 	// roomPatience is how long a statement waits for the node to free disk space.
 	roomPatience = 20 * time.Second
+	// A WAL of ordinary size is worth running a transaction again only if it has more than minDrainedBytes, and more
+	// than the bytes that the transaction has written divided by maxDrainCost.
+	minDrainedBytes = 32 << 20
+	maxDrainCost    = 16
 )
 
 // A diskGuard watches the file accesses of SQL that runs in the background (see Lane). It interrupts the
@@ -30,7 +34,8 @@ type diskGuard struct {
 	lane *Lane
 	step *Step // the step that is running
 
-	read, written int // bytes since the last check
+	read, written int   // bytes since the last check
+	total         int64 // the bytes written up to the last check
 	// walBytes is the size of the WAL at the first check, or 0 before that check. All committed frames lie
 	// within this size.
 	walBytes int64
@@ -50,6 +55,7 @@ func (g *diskGuard) allows(bytes int, write bool) bool {
 	}
 	*count = 0
 	if write && g.refused == nil {
+		g.total += checkedBytes
 		g.refused = g.checkSpace()
 	}
 	return g.refused == nil && g.w.ctx.Err() == nil
@@ -81,7 +87,8 @@ func (g *diskGuard) findRoom(bytes int64) error {
 		// The debt already includes the growth of the file for earlier commits.
 		earlier := max(g.w.growth.usedAtStart*pageSize-sizeOnDisk(g.w.location.path), 0)
 		own := max(bytes-earlier, checkedBytes)
-		if err := disk.Check(own, false); err == nil || g.shouldStartOver() {
+		// An oversized WAL gives way before the cleaner is asked, and any other WAL only as a last resort.
+		if err := disk.Check(own, false); err == nil || g.walBytes > busyWALBytes && g.shouldStartOver() {
 			return err
 		}
 		g.lane.awaitsRoom.Store(true)
@@ -93,10 +100,11 @@ func (g *diskGuard) findRoom(bytes int64) error {
 	return disk.Check(bytes+logRoom, true)
 }
 
-// shouldStartOver reports whether a lack of space calls for Lane.startOver, because earlier transactions have left an
-// oversized WAL. Once the commit is in the log, Store.rerunApproved empties the WAL instead.
+// shouldStartOver reports whether a lack of space calls for Lane.startOver, because earlier transactions have left a
+// long WAL. Once the commit is in the log, Store.rerunApproved empties the WAL instead.
 func (g *diskGuard) shouldStartOver() bool {
-	return g.walBytes > busyWALBytes && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
+	worthwhile := g.walBytes > busyWALBytes || g.walBytes > max(minDrainedBytes, g.total/maxDrainCost)
+	return worthwhile && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
 }
 
 // shrinkWAL truncates the WAL to free the space of a background transaction, which must already have been

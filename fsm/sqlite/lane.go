@@ -306,7 +306,8 @@ func (l *Lane) runStep(s *session, n int) (Outcome, error) {
 }
 
 // startOver handles a lack of disk space at the step with index n. The WAL cannot restart within a transaction, so
-// startOver ends the transaction, empties the WAL, and runs the steps up to n again. It returns the last outcome.
+// startOver ends the transaction, empties the WAL, and runs the steps up to n again. It returns the outcome of that step, or
+// the refusal of an earlier step that exceeds a limit this time.
 func (l *Lane) startOver(s *session, n int) (o Outcome, err error) {
 	l.awaitsRoom.Store(true)
 	if err := s.end(false); err != nil {
@@ -315,7 +316,7 @@ func (l *Lane) startOver(s *session, n int) (o Outcome, err error) {
 	s.begin(s.w, l)
 	s.guard.startedOver = true
 	err = l.checkpointer.drainWAL(l.queries, s.w)
-	for i := 0; i <= n && err == nil && l.ctx.Err() == nil; i++ {
+	for i := 0; i <= n && err == nil && o.Excess == nil && l.ctx.Err() == nil; i++ {
 		o, err = l.runStep(s, i)
 	}
 	return o, err

@@ -94,6 +94,8 @@ func (s *Store) emptyWAL() error {
 // the copying to the background checkpointer, and waits for snapshots and short readers. Nothing is committed meanwhile,
 // so readers that begin after the checkpoint do not use the WAL, and need not be held back.
 func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
+	k.draining.Store(true)
+	defer k.draining.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, roomPatience)
 	defer cancel()
 	for lastView := time.Now(); ; {

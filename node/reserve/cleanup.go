@@ -24,10 +24,6 @@ const (
 	cleanupBytes        = 48 << 20
 	// cleanupRetry is the pause after a failure.
 	cleanupRetry = 10 * time.Second
-
-	// A round waits for up to walPatience until SQLite's WAL is smaller than smallWAL.
-	smallWAL    = 32 << 20
-	walPatience = 2 * time.Second
 )
 
 // cleaner frees space while the disk is nearly full. It removes the damaged data that rebuilds have set aside, all
@@ -112,7 +108,7 @@ func (c *Config) applied() (index uint64) {
 }
 
 func (c *cleaner) runRound(ctx context.Context) round {
-	c.awaitSmallWAL(ctx)
+	awaitWAL(ctx, c.Store, c.Disk.Account, smallWAL)
 	r := round{began: time.Now(), index: c.applied()}
 	busy := c.Disk.Busy()
 	err := errors.Join(c.replaceSnapshots(ctx), c.Replica.Snapshots.MakeRoom(ctx))
@@ -128,18 +124,6 @@ func (c *cleaner) runRound(ctx context.Context) round {
 	r.futile = !r.unfinished && !busy && !c.Disk.Busy()
 	r.next = time.Now().Add(min(cleanupPause+cleanupShare*time.Since(r.began), longestCleanupPause))
 	return r
-}
-
-// awaitSmallWAL gives reclaimSQL time to truncate SQLite's WAL, which is impossible while a snapshot reads it. It is
-// also impossible while a statement waits for the cleaner.
-func (c *cleaner) awaitSmallWAL(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, walPatience)
-	defer cancel()
-	for c.Store.SQL().WALBytes() > smallWAL && !c.Store.SQLTransactions().Stats().AwaitsRoom {
-		if !task.Sleep(ctx, space.Poll) {
-			return
-		}
-	}
 }
 
 // shrinkHistory removes the oldest events if space is still needed, and reports whether it did. Their files are freed

@@ -12,6 +12,7 @@
 //	caches.go        the limits of the caches
 //	disk.go          reporting on the disk, and making writes wait while space is freed
 //	cleanup.go       freeing disk space
+//	wal.go           truncating the WAL of SQLite before a snapshot
 //	catchup.go       finding room on a follower that is behind
 //	reclaim.go       returning the space of deleted SQL rows
 package reserve

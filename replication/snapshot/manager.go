@@ -46,6 +46,8 @@ type Config struct {
 	Machine *machine.Machine
 
 	Cost func() (bytes int64, whole bool) // see machine.StateMachine.SnapshotCost
+	// Prepare may be nil. It is called when a snapshot is due, and can delay that snapshot.
+	Prepare func(context.Context)
 	// Space is the account of the disk. While it needs a cleanup, one snapshot is kept instead of two.
 	Space *space.Account
 	// Members asks all members for their status.
