@@ -31,8 +31,6 @@ const (
 	frozenStreamLimit = 60*time.Second + 10*time.Second
 	// startLimit allows for two browsers that start on a busy machine.
 	startLimit = 3 * time.Minute
-	// missedWork is how long the statement runs that the replaying node misses. The replay must outlast the row.
-	missedWork = 45 * time.Second
 )
 
 // behindRow is a way in which a node stops following the cluster.
@@ -54,7 +52,7 @@ var behindRows = []behindRow{
 	{name: "cut off", fail: func(c *behindCluster) { c.peers.Cut(c.bad.ID) }},
 	{name: "full", smallDisks: true, fail: (*behindCluster).fillDisk},
 	{name: "frozen", frozen: true, fail: func(c *behindCluster) { c.bad.Signal(syscall.SIGSTOP) }},
-	{name: "replaying", missed: (*behindCluster).missLongStatement},
+	{name: "replaying", prepare: (*behindCluster).alterRow, missed: (*behindCluster).runLongStatement},
 	{name: "halted", prepare: (*behindCluster).alterRow, fail: (*behindCluster).halt},
 	{name: "removed", fail: (*behindCluster).remove},
 }
@@ -100,7 +98,7 @@ func (row behindRow) run(t *testing.T) {
 	table.waitFor(t, "the cells to be current", frozenStreamLimit+catchUpLimit, func(cell *cell) error { return cell.checkCurrent(stuck) })
 	if !row.frozen {
 		// This also shows that the cells are not current merely because the node has recovered.
-		clienttest.WaitFor(t, "the bad node to be stale", func() error { return c.bad.checkStale(requestContext(t)) })
+		c.waitStale()
 	}
 	stopTicks()
 	table.waitFor(t, "the last tick", catchUpLimit, func(cell *cell) error { return cell.checkReached(c.tick.Load()) })
@@ -226,19 +224,17 @@ func (c *behindCluster) exec(sql string) {
 	c.must(err)
 }
 
-// missLongStatement cuts the bad node off while the others run a statement of about missedWork.
-func (c *behindCluster) missLongStatement() {
-	count := func(rows int64) {
-		c.exec(fmt.Sprintf(`INSERT INTO counts WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
-			SELECT count(*) FROM n`, rows))
-	}
-	c.exec("CREATE TABLE counts(n)")
-	c.peers.Cut(c.bad.ID)
-	const sample = 3_000_000
-	start := time.Now()
-	count(sample)
-	count(int64(sample * missedWork.Seconds() / time.Since(start).Seconds()))
-	c.peers.Heal(c.bad.ID)
+// runLongStatement commits a statement that outlasts the test on the bad node, because its length depends on the row that
+// alterRow has changed. If it took that long on the leader too, the leader would send a snapshot instead.
+func (c *behindCluster) runLongStatement() {
+	c.exec(`CREATE TABLE long AS WITH RECURSIVE r(i) AS
+		(SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < (SELECT 1e6 + 1e8 * n FROM planted)) SELECT min(i) FROM r`)
+	c.waitStale()
+}
+
+func (c *behindCluster) waitStale() {
+	c.t.Helper()
+	clienttest.WaitFor(c.t, "the bad node to be stale", func() error { return c.bad.checkStale(requestContext(c.t)) })
 }
 
 // alterRow changes a row in the database file of the bad node.
