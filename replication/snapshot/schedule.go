@@ -96,14 +96,15 @@ func (m *Manager) schedule() {
 // member's turn. It stops waiting when the backlog reaches the given limit, and does not wait at all if the disk is
 // nearly full.
 func (m *Manager) takeInTurn(urgent machine.Growth) {
+	if !m.cfg.Space.NeedsCleanup() {
+		m.awaitTurn(urgent)
+	}
 	if m.cfg.Prepare != nil {
 		m.cfg.Prepare(m.cfg.Tasks)
 	}
 	take := m.Take
 	if m.cfg.Space.NeedsCleanup() {
 		take = m.Trim
-	} else {
-		m.awaitTurn(urgent)
 	}
 	err := take(m.cfg.Tasks)
 	m.turn.Store(turnNone)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/segment"
@@ -53,6 +54,33 @@ func (c *segmentCatalog) Load(dir string) (state types.PersistentState, err erro
 	}
 	c.state.Store(&state)
 	return state, err
+}
+
+// finishRotation seals the last segment and adds a new segment if the process crashed right after filling
+// the last segment. raft-wal 0.4.2 would neither append to the full segment nor create another.
+func (c *segmentCatalog) finishRotation(dir string, files types.SegmentFiler) error {
+	state, err := c.Load(dir)
+	n := len(state.Segments)
+	if err != nil || n == 0 || !state.Segments[n-1].SealTime.IsZero() {
+		return err
+	}
+	tail := &state.Segments[n-1]
+	segment, err := files.RecoverTail(*tail)
+	if err != nil {
+		return nil //nolint:nilerr // The segment does not exist yet, or raft-wal will report the damage.
+	}
+	full, indexStart, err := segment.Sealed()
+	last := segment.LastIndex()
+	if err = errors.Join(err, segment.Close()); err != nil || !full {
+		return err
+	}
+	tail.SealTime, tail.MaxIndex, tail.IndexStart = time.Now(), last, indexStart
+	state.Segments = append(state.Segments, types.SegmentInfo{
+		ID: state.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1,
+		SizeLimit: c.limit, Codec: tail.Codec, CreateTime: time.Now(),
+	})
+	state.NextSegmentID++
+	return c.CommitState(state)
 }
 
 // CommitState implements types.MetaStore.

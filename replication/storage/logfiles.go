@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
@@ -27,7 +28,9 @@ type logFiles struct {
 	open []*segmentFile
 }
 
-func newLogFiles(hook failpoint.Hook) *logFiles { return &logFiles{VFS: fs.New(), failpoint: hook} }
+func newLogFiles(dir string, hook failpoint.Hook) types.SegmentFiler {
+	return segment.NewFiler(dir, &logFiles{VFS: fs.New(), failpoint: hook})
+}
 
 // Create implements types.VFS.
 func (l *logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {

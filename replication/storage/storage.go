@@ -4,7 +4,6 @@
 //	storage.go                  opening and checking everything
 //	logstore.go, logfiles.go    the log, and its files; recent.go keeps its end in memory
 //	compaction.go               how much of the log is kept
-//	rotation.go                 a segment that was being sealed during a crash
 //	obsoletelog.go              a log that a snapshot has replaced
 //	stablestore.go              term, vote and identity
 //	applied.go                  how far the log was applied
@@ -26,7 +25,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/segment"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/space"
@@ -107,12 +105,12 @@ func (s *Store) open(dir string) error {
 	if err := syncInherited(dir, s.cfg.Failpoint); err != nil {
 		return fmt.Errorf("sync the log: %w", err)
 	}
-	files := newLogFiles(s.cfg.Failpoint)
+	files := newLogFiles(walDir, s.cfg.Failpoint)
 	if err := s.segments.finishRotation(walDir, files); err != nil {
 		return asDamage("open log", err)
 	}
 	w, err := wal.Open(walDir, wal.WithLogger(s.cfg.WalLogger), wal.WithMetaStore(s.segments),
-		wal.WithSegmentSize(int(s.segments.limit)), wal.WithSegmentFiler(segment.NewFiler(walDir, files)))
+		wal.WithSegmentSize(int(s.segments.limit)), wal.WithSegmentFiler(files))
 	if err != nil {
 		return asDamage("open log", err)
 	}
