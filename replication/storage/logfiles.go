@@ -23,13 +23,14 @@ const maxOpenSegments = 8
 type logFiles struct {
 	types.VFS
 	failpoint failpoint.Hook
+	torn      *tornWrite // nil unless the log ended with a torn write when it was opened
 
 	mu   sync.Mutex // guards open; must be locked before segmentFile.mu
 	open []*segmentFile
 }
 
-func newLogFiles(dir string, hook failpoint.Hook) types.SegmentFiler {
-	return segment.NewFiler(dir, &logFiles{VFS: fs.New(), failpoint: hook})
+func newLogFiles(dir string, torn *tornWrite, hook failpoint.Hook) types.SegmentFiler {
+	return segment.NewFiler(dir, &logFiles{VFS: fs.New(), failpoint: hook, torn: torn})
 }
 
 // Create implements types.VFS.
@@ -47,6 +48,9 @@ func (l *logFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
 // OpenWriter implements types.VFS.
 func (l *logFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f := l.segment(dir, name)
+	if l.torn != nil && l.torn.path == f.path {
+		return &tornFile{WritableFile: f, torn: l.torn}, l.reopen(f)
+	}
 	return f, l.reopen(f)
 }
 

@@ -119,7 +119,7 @@ func TestKilledBetweenSegments(t *testing.T) {
 	var state types.PersistentState
 	_, err := smallFile(filepath.Join(dir, "log", "segments")).read(&state)
 	must(t, err)
-	tail, err := newLogFiles(filepath.Join(dir, "log"), nil).RecoverTail(state.Segments[len(state.Segments)-1])
+	tail, err := newLogFiles(filepath.Join(dir, "log"), nil, nil).RecoverTail(state.Segments[len(state.Segments)-1])
 	must(t, err)
 	_, err = tail.ForceSeal()
 	must(t, errors.Join(err, tail.Close()))

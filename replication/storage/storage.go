@@ -4,6 +4,7 @@
 //	storage.go                  opening and checking everything
 //	logstore.go, logfiles.go    the log, and its files; recent.go keeps its end in memory
 //	compaction.go               how much of the log is kept
+//	tornwrite.go                a write that a power failure has interrupted
 //	obsoletelog.go              a log that a snapshot has replaced
 //	stablestore.go              term, vote and identity
 //	applied.go                  how far the log was applied
@@ -105,12 +106,7 @@ func (s *Store) open(dir string) error {
 	if err := syncInherited(dir, s.cfg.Failpoint); err != nil {
 		return fmt.Errorf("sync the log: %w", err)
 	}
-	files := newLogFiles(walDir, s.cfg.Failpoint)
-	if err := s.segments.finishRotation(walDir, files); err != nil {
-		return asDamage("open log", err)
-	}
-	w, err := wal.Open(walDir, wal.WithLogger(s.cfg.WalLogger), wal.WithMetaStore(s.segments),
-		wal.WithSegmentSize(int(s.segments.limit)), wal.WithSegmentFiler(files))
+	w, err := s.openSegments(walDir)
 	if err != nil {
 		return asDamage("open log", err)
 	}
@@ -137,6 +133,20 @@ func (s *Store) open(dir string) error {
 		return err
 	}
 	return s.dropObsoleteLog()
+}
+
+// openSegments opens the files of the log, and recovers from a crash during their last write.
+func (s *Store) openSegments(dir string) (*wal.WAL, error) {
+	torn, err := s.segments.findTornWrite(dir)
+	if err != nil {
+		return nil, err
+	}
+	files := newLogFiles(dir, torn, s.cfg.Failpoint)
+	if err := s.segments.finishRotation(dir, files); err != nil {
+		return nil, err
+	}
+	return wal.Open(dir, wal.WithLogger(s.cfg.WalLogger), wal.WithMetaStore(s.segments),
+		wal.WithSegmentSize(int(s.segments.limit)), wal.WithSegmentFiler(files))
 }
 
 // Close closes all files.

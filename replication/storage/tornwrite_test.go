@@ -2,7 +2,11 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/segment"
 )
+
+const sector = 512
 
 // TestTornSeal loses each sector of a write that seals a segment, as a power failure may. The earlier entries must
 // remain readable, and the log must accept further entries.
@@ -34,10 +40,7 @@ func TestTornSeal(t *testing.T) {
 				must(t, s.Log.StoreLogs(entries))
 			})
 			var tail string
-			withSmallSegments(t, before, func(s *Store) {
-				segments := s.segments.state.Load().Segments
-				tail = filepath.Join("log", segment.FileName(segments[len(segments)-1]))
-			})
+			withSmallSegments(t, before, func(s *Store) { tail = lastSegment(s) })
 			must(t, os.CopyFS(after, os.DirFS(before)))
 			withSmallSegments(t, after, func(s *Store) { must(t, tt.seal(s.Log, first+tt.stored)) })
 			for at, torn := range tornVersions(t, filepath.Join(before, tail), filepath.Join(after, tail)) {
@@ -52,6 +55,86 @@ func TestTornSeal(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRepeatedTornWrites tears most writes to a log, whose data consists of what could be the headers of frames.
+func TestRepeatedTornWrites(t *testing.T) {
+	dir, random := t.TempDir(), rand.New(rand.NewPCG(1, 1))
+	stored := numberedEntries(1, 1, 1)
+	withSmallSegments(t, dir, func(s *Store) {
+		must(t, s.Stable.SetUint64([]byte("CurrentTerm"), 1))
+		must(t, s.Log.StoreLogs(stored))
+	})
+	for range 200 {
+		next := numberedEntries(uint64(len(stored)+1), 1, random.IntN(8))
+		for range 200 + random.IntN(600) {
+			next[0].Data = binary.LittleEndian.AppendUint64(next[0].Data, 1+random.Uint64N(3))
+		}
+		var tail string
+		withSmallSegments(t, dir, func(s *Store) {
+			expectLog(t, s.Log, stored)
+			tail = filepath.Join(dir, lastSegment(s))
+		})
+		catalog := filepath.Join(dir, "log", "segments")
+		before := readFile(t, catalog)
+		withSmallSegments(t, dir, func(s *Store) { must(t, s.Log.StoreLogs(next)) })
+		if random.IntN(3) == 0 {
+			stored = append(stored, next...)
+			continue
+		}
+		torn := readFile(t, tail)
+		clear(torn[bytes.Index(torn, next[0].Data)+sector:][:sector])
+		must(t, os.WriteFile(tail, torn, 0o600))
+		must(t, os.WriteFile(catalog, before, 0o600))
+	}
+}
+
+// TestOpenKeepsDamagedSegment checks that the entries behind a damaged header are not erased like a torn write.
+func TestOpenKeepsDamagedSegment(t *testing.T) {
+	dir, tail := t.TempDir(), ""
+	withSmallSegments(t, dir, func(s *Store) {
+		for _, entry := range numberedEntries(1, 5, 100) {
+			must(t, s.Log.StoreLog(entry))
+		}
+		tail = filepath.Join(dir, lastSegment(s))
+	})
+	damaged := readFile(t, tail)
+	damaged[segmentHeaderBytes] ^= 0x10
+	must(t, os.WriteFile(tail, damaged, 0o600))
+	withSmallSegments(t, dir, func(s *Store) {
+		if err := s.CheckReplay(5); !errors.Is(err, ErrDamaged) {
+			t.Errorf("the damage is not reported: %v", err)
+		}
+	})
+	if !bytes.Equal(readFile(t, tail), damaged) {
+		t.Error("the segment was changed")
+	}
+}
+
+// FuzzEndOfWrites checks that cutting a segment after its last intact write keeps that write.
+func FuzzEndOfWrites(f *testing.F) {
+	write := append(make([]byte, segmentHeaderBytes), "\x01\x00\x00\x00\x05\x00\x00\x00entry\x00\x00\x00"...)
+	sum := crc32.Checksum(write, crc32c)
+	f.Add(binary.LittleEndian.AppendUint32(append(write, segment.FrameCommit, 0, 0, 0), sum))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		end, err := endOfWrites(bytes.NewReader(data))
+		must(t, err)
+		if again, err := endOfWrites(bytes.NewReader(data[:end])); again != end || err != nil {
+			t.Errorf("the writes end at %d, but after the cut at %d: %v", end, again, err)
+		}
+	})
+}
+
+func lastSegment(s *Store) string {
+	segments := s.segments.state.Load().Segments
+	return filepath.Join("log", segment.FileName(segments[len(segments)-1]))
+}
+
+func readFile(t *testing.T, path string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	must(t, err)
+	return content
 }
 
 // withSmallSegments opens a storage with segments of 16 KiB, calls use, and closes the storage.
@@ -76,12 +159,8 @@ func numberedEntries(first, count uint64, size int) (entries []*raft.Log) {
 // tornVersions returns copies of the file after, in each of which one changed sector is as in the file before. The
 // keys are the offsets of those sectors.
 func tornVersions(t *testing.T, before, after string) map[int][]byte {
-	const sector = 512
-	old, err := os.ReadFile(before)
-	must(t, err)
-	written, err := os.ReadFile(after)
-	must(t, err)
-	old = append(old, make([]byte, len(written))...)
+	written := readFile(t, after)
+	old := append(readFile(t, before), make([]byte, len(written))...)
 	versions := map[int][]byte{}
 	for at := 0; at < len(written); at += sector {
 		torn := bytes.Clone(written)
