@@ -51,7 +51,7 @@ func TestKilledBeforeSync(t *testing.T) {
 		}
 		return errors.New("the entry is not in the log")
 	}
-	end := d.Stall()
+	end := d.StallAfter([]byte(value[:100])) // An earlier entry of the cluster itself must not block the log.
 	go other.Set(t.Context(), "k", value)
 	err = errors.Join(eventually(recoveryTimeout, "the entry", inLog), p.signal(syscall.SIGKILL), other.kill())
 	end(true)

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"syscall"
 	"time"
 )
@@ -18,14 +19,19 @@ type faults struct {
 // stall blocks syncs until ended is closed.
 type stall struct {
 	ended chan struct{}
+	// awaited is the data whose write begins the stall. It is nil once the stall has begun.
+	awaited []byte
 	// drop makes the blocked syncs return without effect. It is valid once ended is closed.
 	drop bool
 }
 
 // Stall blocks every sync until the returned function is called. If that function's argument drop is true,
 // the blocked syncs have no effect, as if their process had been killed just before the system call.
-func (d *Disk) Stall() (end func(drop bool)) {
-	s := &stall{ended: make(chan struct{})}
+func (d *Disk) Stall() (end func(drop bool)) { return d.StallAfter(nil) }
+
+// StallAfter is like Stall, but lets syncs pass until a write contains the given data.
+func (d *Disk) StallAfter(data []byte) (end func(drop bool)) {
+	s := &stall{ended: make(chan struct{}), awaited: data}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.faults.stall = s
@@ -34,6 +40,13 @@ func (d *Disk) Stall() (end func(drop bool)) {
 		defer d.mu.Unlock()
 		d.faults.stall, s.drop = nil, drop
 		close(s.ended)
+	}
+}
+
+// noteWrite begins the stall that waits for the written data. The caller holds Disk.mu.
+func (f *faults) noteWrite(data []byte) {
+	if s := f.stall; s != nil && bytes.Contains(data, s.awaited) {
+		s.awaited = nil
 	}
 }
 
@@ -90,7 +103,7 @@ func (d *Disk) allocate(n int64) (int64, error) {
 // callback fail otherwise.
 func (d *Disk) sync(path string, commit, fail func() error) syscall.Errno {
 	d.mu.Lock()
-	if s := d.faults.stall; s != nil {
+	if s := d.faults.stall; s != nil && s.awaited == nil {
 		d.mu.Unlock()
 		if <-s.ended; s.drop {
 			return 0

@@ -81,6 +81,7 @@ func (f *file) Write(_ context.Context, data []byte, off int64) (uint32, syscall
 	if err != nil {
 		return 0, errno(err)
 	}
+	f.disk.faults.noteWrite(data)
 	n, err := f.backing.WriteAt(data[:end-off], off)
 	if len(u.old) > maxDirtyPages {
 		err = u.synced()
