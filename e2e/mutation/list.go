@@ -229,7 +229,7 @@ var mutations = []mutation{
 		file:   "replication/read/index.go",
 		old:    "need := election.Majority(len(voters))",
 		new:    "need := election.Majority(1)",
-		by:     test("e2e", "TestWokenLeader"), says: "the woken leader says",
+		by:     test("replication", "TestOldAnswersConfirmNothing"), says: "the old leader confirms a read",
 	},
 	{
 		name:   "old-answers",
