@@ -236,6 +236,39 @@ func TestFlippedBitBeforeOpen(t *testing.T) {
 	}
 }
 
+// TestTornIndex loses each sector of a segment's index, as a power failure during the sealing may. That is no damage.
+func TestTornIndex(t *testing.T) {
+	t.Parallel()
+	m, cfg := generator{value: 1200}, testConfig(t.TempDir())
+	cfg.SegmentBytes = 1 << 20
+	cfg.Damaged = func(err error) { t.Errorf("damage is reported: %v", err) }
+	l := open(t, cfg)
+	fill(t, l, m, 3000, 1)
+	awaitSealed(t, l)
+	seg, head, from := l.catalog.current().segs[0], l.Head(), cfg.Dir
+	content, err := os.ReadFile(seg.path)
+	if err := errors.Join(err, l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if !seg.sealed || len(seg.index()) <= 512 {
+		t.Fatalf("the segment has no index of several sectors: %d bytes", len(seg.index()))
+	}
+	for at := len(content) - len(seg.index()); at < len(content); at += 512 - at%512 {
+		torn := bytes.Clone(content)
+		clear(torn[at:min(at+512-at%512, len(torn))])
+		cfg.Dir = t.TempDir()
+		copyDir(t, from, cfg.Dir)
+		path := filepath.Join(cfg.Dir, filepath.Base(seg.path))
+		writeFileRaw(t, path, torn)
+		l := open(t, cfg)
+		wantHistory(t, l, m, 1, head)
+		awaitSealed(t, l)
+		if sealed, err := os.ReadFile(path); err != nil || !bytes.Equal(sealed, content) {
+			t.Errorf("the segment is not sealed again after the loss of byte %d: %v", at, err)
+		}
+	}
+}
+
 // TestDamageDoesNotSpread persists a log with a damaged segment. The snapshot must contain only the later
 // segments, and must be restorable.
 func TestDamageDoesNotSpread(t *testing.T) {

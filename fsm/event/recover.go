@@ -147,15 +147,16 @@ func (d *directory) loadFile(path string) (seg *segment, clean bool, err error) 
 	if err != nil {
 		return nil, false, err
 	}
-	seg, err = loadSealed(f, info.Size())
-	switch {
-	case err == nil:
+	seg, sealErr := loadSealed(f, info.Size())
+	if sealErr == nil {
 		return seg, true, nil
-	case !errors.Is(err, errUnsealed):
-		d.reportDamage(path, err)
-		return nil, false, err
 	}
+	// A trailer behind an incomplete index is no damage, and the segment is sealed again.
 	seg, clean, err = loadBlocks(f, info.Size())
+	if !clean && !errors.Is(sealErr, errUnsealed) {
+		d.reportDamage(path, sealErr)
+		return nil, false, sealErr
+	}
 	if err == nil && !clean {
 		d.log.Warn("truncating an event segment after its last valid block or complete transaction",
 			"file", filepath.Base(path), "offset", seg.last, "position", seg.size)

@@ -50,8 +50,26 @@ func (s *segment) index() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, b))
 }
 
-// isIndex reports whether b is a prefix of the segment's index and trailer.
-func (s *segment) isIndex(b []byte) bool { return bytes.HasPrefix(s.index(), b) }
+// sectorSize is the smallest unit in which a power failure loses a write.
+const sectorSize = 512
+
+// isIndex reports whether b, which follows the blocks of the segment, is what a crash can leave of its index and
+// trailer: either a prefix, or the whole with some sectors unwritten.
+func (s *segment) isIndex(b []byte) bool {
+	index := s.index()
+	if len(b) != len(index) {
+		return bytes.HasPrefix(index, b)
+	}
+	var zeros [sectorSize]byte
+	for n := sectorSize - int(s.size%sectorSize); len(b) > 0; n = sectorSize {
+		n = min(n, len(b))
+		if !bytes.Equal(b[:n], index[:n]) && !bytes.Equal(b[:n], zeros[:n]) {
+			return false
+		}
+		b, index = b[n:], index[n:]
+	}
+	return true
+}
 
 // errUnsealed reports that a file does not end with a trailer.
 var errUnsealed = corruptf("the segment is not sealed")
