@@ -90,9 +90,9 @@ func (s *Store) emptyWAL() error {
 	return k.truncate(s.w)
 }
 
-// drainWAL is like Store.emptyWAL, but for a Lane, whose commit or rollback ends ctx and must not be delayed. It leaves
-// the copying to the background checkpointer, and waits for snapshots and short readers. Nothing is committed meanwhile,
-// so readers that begin after the checkpoint do not use the WAL, and need not be held back.
+// drainWAL tries to empty the WAL before a Lane runs its steps again. It waits for snapshots and short readers, and gives
+// up when ctx ends. The background checkpointer copies the pages, so that a commit or a rollback of the Lane need not
+// wait for the copy. Nothing is committed meanwhile, so readers that begin after the checkpoint do not use the WAL.
 func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
 	k.draining.Store(true)
 	defer k.draining.Store(false)

@@ -18,8 +18,9 @@ import (
 )
 
 // A power failure can leave parts of an unacknowledged write at the end of the log. raft-wal 0.4.2 drops the entries
-// of that write, but trusts its index, through which the earlier entries of the segment are then read. It also leaves
-// the bytes in the file, and can mistake them for entries once a shorter write has overwritten their beginning.
+// of such a torn write. But the write that fills a segment also contains the positions of all entries in the segment,
+// and raft-wal trusts those positions even if they are incomplete. The library also leaves the torn bytes in the file,
+// and can mistake them for entries once a shorter write has overwritten their beginning.
 //
 // These bytes are therefore hidden from raft-wal, and erased before the next write. They are not erased at once,
 // because a damaged log looks the same, and must stay as it is if the node refuses to start.
