@@ -93,12 +93,18 @@ func wantOK(t *testing.T, what string, a answer) {
 func TestStalledUploadsAreEnded(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, smallBudget)
+	// Hold the uploads back until all have arrived, so that each stalled upload is ahead of the patient upload.
+	release := f.occupyBudget()
 	const stalled = 40
+	unfinished := unfinishedPut("stalled")
 	for range stalled {
-		f.stall(unfinishedPut("stalled"))
+		f.stall(unfinished)
 	}
-	f.untilWaiting(stalled / 2)
-	wantOK(t, "a patient upload", f.put("/v1/state/patient", valueOfSize(1e6)))
+	f.untilWaiting(stalled)
+	patient := f.stall(rawRequest("PUT /v1/state/patient", valueOfSize(1e6)))
+	f.untilWaiting(stalled + 1)
+	release()
+	wantOK(t, "a patient upload", readAnswer(t, patient))
 	if ended := f.server.router.budget.Ended(); ended > stalled/2 {
 		t.Errorf("the patient upload waited until %d of %d stalled uploads were ended", ended, stalled)
 	}

@@ -3,8 +3,9 @@
 // A transfer holds a part of the budget, and waits if there is no room. While the budget is used up, it ends the
 // transfers that their clients have stalled, and no others.
 //
-//	budget.go    the size of the budget, and the watch over transfers that wait for their clients
-//	transfer.go  how a request obtains memory
+//	budget.go     the size of the budget, and the watch over transfers that wait for their clients
+//	transfer.go   how a request obtains memory
+//	overdraft.go  the order in which transfers may exceed the budget
 package budget
 
 import (
@@ -38,13 +39,14 @@ type Budget struct {
 	// overdraft admits one transfer at a time beyond the budget. Without it, transfers that hold some memory and
 	// need more could wait for each other forever. urgentOverdraft does the same for urgent transfers, for which
 	// the holder of overdraft may be waiting.
-	overdraft, urgentOverdraft chan struct{}
+	overdraft, urgentOverdraft overdraft
 
 	// freed wakes a transfer that waits for room to grow.
 	freed chan struct{}
 
 	capacity atomic.Int64
-	growing  atomic.Int64 // the number of transfers that wait for room or for an overdraft
+	growing  atomic.Int64  // the number of transfers that wait for room or for an overdraft
+	arrivals atomic.Uint64 // the number of transfers that have asked for memory
 	ended    atomic.Uint64
 	usedUp   atomic.Bool
 
@@ -58,10 +60,7 @@ type Budget struct {
 // New returns a Budget of size bytes. If size is zero, the budget follows the memory limit of the process. A client
 // has stalled its transfer if it makes no progress for the given time.
 func New(size int64, stall time.Duration) *Budget {
-	b := &Budget{
-		fixedSize: size, stall: stall, freed: make(chan struct{}, 1),
-		overdraft: make(chan struct{}, 1), urgentOverdraft: make(chan struct{}, 1),
-	}
+	b := &Budget{fixedSize: size, stall: stall, freed: make(chan struct{}, 1)}
 	b.queue = admission.NewQueue("memory", 0)
 	b.resize()
 	return b
@@ -191,6 +190,9 @@ func (b *Budget) end(t *Transfer) {
 	// later caller should not have to wait until each of them has done so.
 	b.queue.Excuse()
 	b.queue.PreferNewest(b.stall)
+	if t.overdraft != nil {
+		t.overdraft.noteStall(b.stall)
+	}
 	// Replace the grant, because the queue would take the end of the request for a caller that gave up.
 	grant := t.grant
 	t.grant = b.queue.Take(t.charged)

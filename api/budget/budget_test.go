@@ -81,3 +81,70 @@ func TestWaitOutlastsStalledTransfers(t *testing.T) {
 		}
 	})
 }
+
+// A crowd is a set of uploads that can only finish by means of the overdraft.
+type crowd struct {
+	t       *testing.T
+	budget  *Budget
+	uploads sync.WaitGroup
+}
+
+func newCrowd(t *testing.T) *crowd {
+	c := &crowd{t: t, budget: New(1000, 3*time.Second)}
+	t.Cleanup(c.uploads.Wait)
+	return c
+}
+
+// start begins an upload, which calls proceed once it has more memory than the budget.
+func (c *crowd) start(client Client, proceed func(*Transfer)) {
+	c.uploads.Go(func() {
+		var transfer Transfer
+		transfer.Init(c.budget, client)
+		defer transfer.Release()
+		transfer.Take(1)
+		if err := transfer.Hold(context.Background(), 2000, 2000, time.Hour); err != nil {
+			c.t.Errorf("an upload got no memory: %v", err)
+			return
+		}
+		proceed(&transfer)
+	})
+	synctest.Wait()
+}
+
+func (c *crowd) startStalled(n int) {
+	for range n {
+		client := silentClient{make(chan struct{})}
+		c.start(client, func(transfer *Transfer) { transfer.Receive(client.read) })
+	}
+}
+
+// startHealthy begins an upload that must get its memory before more than maxEnded uploads have been ended.
+func (c *crowd) startHealthy(maxEnded uint64) {
+	c.start(nil, func(*Transfer) {
+		if ended := c.budget.Ended(); ended > maxEnded {
+			c.t.Errorf("an upload waited until %d stalled uploads were ended, want at most %d", ended, maxEnded)
+		}
+	})
+}
+
+// TestGrowingTransfersPassStalledOnes checks that uploads need not wait for each of the earlier uploads to stall.
+func TestGrowingTransfersPassStalledOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrowd(t)
+		c.startStalled(30)
+		for range 10 {
+			c.startHealthy(1)
+		}
+	})
+}
+
+// TestGrowingTransferIsNotStarved checks that later uploads which stall at most double the wait of an upload.
+func TestGrowingTransferIsNotStarved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const earlier = 3
+		c := newCrowd(t)
+		c.startStalled(earlier)
+		c.startHealthy(2 * earlier)
+		c.startStalled(30)
+	})
+}

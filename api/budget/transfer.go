@@ -43,16 +43,17 @@ type Transfer struct {
 	// Urgent lets the transfer pass the waiters. It is for requests that the holders of the budget may wait for.
 	Urgent bool
 
+	arrival  uint64             // numbers the transfers in the order in which they first asked for memory
 	stopWait context.CancelFunc // ends the context of grant
 
 	// While the transfer is blocked, the following fields are guarded by Budget.mu.
 	grant        *admission.Grant
-	overdraft    chan struct{} // the overdraft that the transfer holds, or nil
-	charged      int64         // the weight of grant
-	held         int64         // the part of charged that the request has declared to use
-	kept         int64         // the part of charged that a slow transfer keeps even if it does not use it yet
-	buffered     int64         // the memory that the blocked write keeps in use
-	index        int           // the position in Budget.blocked
+	overdraft    *claim // the overdraft that the transfer holds, or nil
+	charged      int64  // the weight of grant
+	held         int64  // the part of charged that the request has declared to use
+	kept         int64  // the part of charged that a slow transfer keeps even if it does not use it yet
+	buffered     int64  // the memory that the blocked write keeps in use
+	index        int    // the position in Budget.blocked
 	direction    Direction
 	looks        int // how often the transfer was found blocked
 	stalledLooks int // how often it was found blocked since its last progress
@@ -85,6 +86,9 @@ func (t *Transfer) charge(n int64) {
 
 // TryHold is like Hold, but returns false instead of waiting.
 func (t *Transfer) TryHold(n, expected int64) bool {
+	if t.arrival == 0 {
+		t.arrival = t.budget.arrivals.Add(1)
+	}
 	switch {
 	case n <= t.charged:
 	case t.grant != nil || t.Urgent:
@@ -180,9 +184,9 @@ func (t *Transfer) tryGrow(n int64, last bool) bool {
 // grow waits for room or for the overdraft, and raises the charge to n.
 func (t *Transfer) grow(ctx context.Context, n int64, last bool) error {
 	b := t.budget
-	overdraft := b.overdraft
+	overdraft := &b.overdraft
 	if t.Urgent {
-		overdraft = b.urgentOverdraft
+		overdraft = &b.urgentOverdraft
 	}
 	var missing int64
 	if last {
@@ -190,12 +194,18 @@ func (t *Transfer) grow(ctx context.Context, n int64, last bool) error {
 	}
 	b.want(1, missing)
 	defer b.want(-1, -missing)
+	claim := overdraft.claim(t.arrival)
+	defer func() {
+		if t.overdraft == nil {
+			claim.release()
+		}
+	}()
 	retry := time.NewTicker(b.stall / stallLooks)
 	defer retry.Stop()
 	for !t.tryGrow(n, last) {
 		select {
-		case overdraft <- struct{}{}:
-			t.overdraft = overdraft
+		case <-claim.granted:
+			t.overdraft = claim
 		case <-b.freed:
 		case <-retry.C:
 		case <-ctx.Done():
@@ -208,7 +218,7 @@ func (t *Transfer) grow(ctx context.Context, n int64, last bool) error {
 // Yield lets another transfer exceed the budget. A request calls it before it waits for other requests.
 func (t *Transfer) Yield() {
 	if t.overdraft != nil {
-		<-t.overdraft
+		t.overdraft.release()
 		t.overdraft = nil
 	}
 }
