@@ -242,17 +242,8 @@ func TestTornIndex(t *testing.T) {
 	m, cfg := generator{value: 1200}, testConfig(t.TempDir())
 	cfg.SegmentBytes = 1 << 20
 	cfg.Damaged = func(err error) { t.Errorf("damage is reported: %v", err) }
-	l := open(t, cfg)
-	fill(t, l, m, 3000, 1)
-	awaitSealed(t, l)
-	seg, head, from := l.catalog.current().segs[0], l.Head(), cfg.Dir
-	content, err := os.ReadFile(seg.path)
-	if err := errors.Join(err, l.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if !seg.sealed || len(seg.index()) <= 512 {
-		t.Fatalf("the segment has no index of several sectors: %d bytes", len(seg.index()))
-	}
+	from := cfg.Dir
+	seg, content, head := sealedWithLongIndex(t, m, cfg)
 	for at := len(content) - len(seg.index()); at < len(content); at += 512 - at%512 {
 		torn := bytes.Clone(content)
 		clear(torn[at:min(at+512-at%512, len(torn))])
@@ -267,6 +258,42 @@ func TestTornIndex(t *testing.T) {
 			t.Errorf("the segment is not sealed again after the loss of byte %d: %v", at, err)
 		}
 	}
+}
+
+// TestTornIndexOfLastSegment checks that a file with a trailer is not truncated and continued. A snapshot may share
+// the file, and another power failure could leave the old trailer behind the appended blocks.
+func TestTornIndexOfLastSegment(t *testing.T) {
+	t.Parallel()
+	m, cfg := generator{value: 1200}, testConfig(t.TempDir())
+	seg, content, _ := sealedWithLongIndex(t, m, cfg)
+	torn, at := bytes.Clone(content), len(content)-len(seg.index())
+	clear(torn[at:][:sectorSize-at%sectorSize])
+	cfg.Dir, cfg.SegmentBytes = t.TempDir(), 8<<20
+	path := filepath.Join(cfg.Dir, filepath.Base(seg.path))
+	writeFileRaw(t, path, torn)
+	wantHistory(t, open(t, cfg), m, 1, seg.last)
+	if sealed, err := os.ReadFile(path); err != nil || !bytes.Equal(sealed, content) {
+		t.Errorf("the segment has %d bytes, want the original %d bytes: %v", len(sealed), len(content), err)
+	}
+}
+
+// sealedWithLongIndex fills a log and closes it. It returns its first segment, whose index has several sectors, the
+// content of that file, and the head of the log.
+func sealedWithLongIndex(t *testing.T, m generator, cfg Config) (seg *segment, content []byte, head uint64) {
+	t.Helper()
+	cfg.SegmentBytes = 1 << 20
+	l := open(t, cfg)
+	fill(t, l, m, 3000, 1)
+	awaitSealed(t, l)
+	seg, head = l.catalog.current().segs[0], l.Head()
+	content, err := os.ReadFile(seg.path)
+	if err := errors.Join(err, l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if !seg.sealed || len(seg.index()) <= 512 {
+		t.Fatalf("the segment has no index of several sectors: %d bytes", len(seg.index()))
+	}
+	return seg, content, head
 }
 
 // TestDamageDoesNotSpread persists a log with a damaged segment. The snapshot must contain only the later

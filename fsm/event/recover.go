@@ -148,12 +148,21 @@ func (d *directory) loadFile(path string) (seg *segment, clean bool, err error) 
 		return nil, false, err
 	}
 	seg, sealErr := loadSealed(f, info.Size())
-	if sealErr == nil {
-		return seg, true, nil
+	if !errors.Is(sealErr, ErrCorrupt) {
+		return seg, sealErr == nil, sealErr
 	}
-	// A trailer behind an incomplete index is no damage, and the segment is sealed again.
 	seg, clean, err = loadBlocks(f, info.Size())
-	if !clean && !errors.Is(sealErr, errUnsealed) {
+	hasTrailer := !errors.Is(sealErr, errUnsealed)
+	switch {
+	case err != nil && !errors.Is(err, ErrCorrupt):
+		return nil, false, err
+	case hasTrailer && clean:
+		// A trailer behind an incomplete index is no damage. The segment is sealed again at once, because a file
+		// with a trailer must not be truncated and continued.
+		seg.path = path
+		seg, err = seg.seal()
+		return seg, true, err
+	case hasTrailer:
 		d.reportDamage(path, sealErr)
 		return nil, false, sealErr
 	}
