@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -37,7 +39,21 @@ func newLogFiles(dir string, torn *tornWrite, hook failpoint.Hook) types.Segment
 func (l *logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f := l.segment(dir, name)
 	f.unsynced.Store(true) // The new file's directory entry is not synced yet.
-	return f, l.add(f, func() (types.WritableFile, error) { return l.VFS.Create(dir, name, size) })
+	return f, l.add(f, func() (types.WritableFile, error) { return l.create(dir, name, size) })
+}
+
+// create creates a file, and preallocates size bytes if they fit. A node must be able to start with less free space
+// than a segment takes, even if it was killed before it could create its last segment.
+func (l *logFiles) create(dir, name string, size uint64) (types.WritableFile, error) {
+	file, err := l.VFS.Create(dir, name, size)
+	if !space.Lacking(err) {
+		return file, err
+	}
+	// The failed preallocation may have taken all the remaining space.
+	if removeErr := l.Delete(dir, name); removeErr != nil {
+		return nil, errors.Join(err, removeErr)
+	}
+	return l.VFS.Create(dir, name, 0)
 }
 
 // OpenReader implements types.VFS.

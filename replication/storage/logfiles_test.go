@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
@@ -134,5 +136,39 @@ func TestKilledBetweenSegments(t *testing.T) {
 			}
 		}
 		must(t, s.Close())
+	}
+}
+
+// nearlyFullDisk is a file system on which a preallocation fails halfway.
+type nearlyFullDisk struct{ types.VFS }
+
+func (d nearlyFullDisk) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	f, err := d.VFS.Create(dir, name, size/2)
+	if err != nil || size == 0 {
+		return f, err
+	}
+	return nil, errors.Join(syscall.ENOSPC, f.Close())
+}
+
+// TestSegmentWithoutPreallocation checks that the log goes on if the disk has no room for a whole segment, and that
+// the failed attempt does not keep the remaining space.
+func TestSegmentWithoutPreallocation(t *testing.T) {
+	dir := t.TempDir()
+	files := segment.NewFiler(dir, &logFiles{VFS: nearlyFullDisk{fs.New()}})
+	info := types.SegmentInfo{ID: 1, BaseIndex: 1, MinIndex: 1, SizeLimit: 1 << 20}
+	tail, err := files.Create(info)
+	must(t, err)
+	must(t, tail.Append([]types.LogEntry{{Index: 1, Data: []byte("entry")}}))
+	must(t, tail.Close())
+	if size := len(readFile(t, filepath.Join(dir, segment.FileName(info)))); size > sector {
+		t.Errorf("a segment with one small entry takes %d bytes", size)
+	}
+	tail, err = files.RecoverTail(info)
+	must(t, err)
+	defer tail.Close()
+	entry, err := tail.GetLog(1)
+	must(t, err)
+	if string(entry.Bs) != "entry" {
+		t.Errorf("the entry was read as %q", entry.Bs)
 	}
 }
