@@ -165,7 +165,7 @@ func (r *Replica) openStorage() (err error) {
 		return err
 	}
 	// Check the log before raft starts, because raft would overlook some kinds of damage and panic on others.
-	if err := r.storage.CheckReplay(r.identity.State().Stored); err != nil {
+	if err := r.storage.PrepareReplay(r.identity.State().Stored); err != nil {
 		return err
 	}
 	r.storage.Log.BeforeTruncate = r.identity.Truncated

@@ -100,6 +100,9 @@ func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 // storage applies the newest snapshot in s that the state machine accepts, and the log after it. Without
 // such a snapshot, the log must begin at the first entry.
 func (p *Replay) storage(s *storage.Store) error {
+	if err := s.DropObsoleteLog(); err != nil {
+		return err
+	}
 	snapshots, err := s.Snapshots.List()
 	if err != nil {
 		return err

@@ -69,9 +69,10 @@ func asDamage(what string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrDamaged, what, err)
 }
 
-// CheckReplay checks the entries that raft will replay, because raft panics if one is missing.
-// stored is the last index that the log is known to have reached.
-func (s *Store) CheckReplay(stored uint64) error {
+// PrepareReplay checks the entries that raft will replay, because raft panics if one is missing. stored is the last
+// index that the log is known to have reached. An obsolete log is dropped only after the comparison with stored,
+// because a damaged log can look obsolete, and must be kept.
+func (s *Store) PrepareReplay(stored uint64) error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil {
 		return err
@@ -82,6 +83,9 @@ func (s *Store) CheckReplay(stored uint64) error {
 	}
 	if have := max(s.Log.lastAtOpen, newest); have < stored {
 		return fmt.Errorf("%w: the log ends at entry %d, but had reached entry %d", ErrDamaged, have, stored)
+	}
+	if err := s.DropObsoleteLog(); err != nil {
+		return err
 	}
 	first, err := s.Log.FirstIndex()
 	if err != nil {

@@ -62,7 +62,7 @@ func startDamaged(dir string) error {
 		return err
 	}
 	defer s.Close()
-	if err := s.CheckReplay(40); err != nil {
+	if err := s.PrepareReplay(40); err != nil {
 		return err
 	}
 	for i := range uint64(40) {

@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// dropObsoleteLog empties the log if it ends before the newest snapshot or conflicts with it. Raft does the same
+// DropObsoleteLog empties the log if it ends before the newest snapshot or conflicts with it. Raft does the same
 // after installing a snapshot, but the node may have been killed before raft emptied the log, and the old entries
 // may never have been committed. If the newest snapshot cannot be read, the log is kept for use with an older
 // snapshot.
-func (s *Store) dropObsoleteLog() error {
+func (s *Store) DropObsoleteLog() error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
 		return err

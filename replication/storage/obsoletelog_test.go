@@ -41,6 +41,7 @@ func TestKilledBeforeLogWasEmptied(t *testing.T) {
 			}
 			s = openTestStorage(t, dir)
 			defer s.Close()
+			must(t, s.PrepareReplay(10))
 			last, err := s.Log.LastIndex()
 			if err != nil || (last == 0) != tt.emptied {
 				t.Fatalf("the log ends at %d, %v", last, err)
@@ -104,7 +105,7 @@ func TestLogEndsBeforeItBegins(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "log", segmentOf(t, dir)), early, 0o600))
 	s = openTestStorage(t, dir)
 	defer s.Close()
-	must(t, s.CheckReplay(10))
+	must(t, s.PrepareReplay(10))
 	if last, err := s.Log.LastIndex(); err != nil || last != 0 {
 		t.Fatalf("the log ends at %d, %v", last, err)
 	}

@@ -71,7 +71,7 @@ const (
 	retainSnapshots = 2
 )
 
-// Open opens or creates the storage.
+// Open opens or creates the storage. Call PrepareReplay or DropObsoleteLog before reading the log.
 func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, segments: newSegmentCatalog(segmentBytes(cfg.LogBytes))}
 	if cfg.Dir == "" {
@@ -129,10 +129,7 @@ func (s *Store) open(dir string) error {
 	s.disk.space = s.cfg.Space
 	s.disk.self.Servers = []raft.Server{s.cfg.Self}
 	s.Snapshots, s.disk.failpoint = s.disk, s.cfg.Failpoint
-	if err := s.loadHalt(); err != nil {
-		return err
-	}
-	return s.dropObsoleteLog()
+	return s.loadHalt()
 }
 
 // openSegments opens the files of the log, and recovers from a crash during their last write.

@@ -89,25 +89,36 @@ func TestRepeatedTornWrites(t *testing.T) {
 	}
 }
 
-// TestOpenKeepsDamagedSegment checks that the entries behind a damaged header are not erased like a torn write.
+// TestOpenKeepsDamagedSegment checks that the entries behind a damaged header are not erased like a torn write,
+// nor dropped because the log seems to end before the snapshot.
 func TestOpenKeepsDamagedSegment(t *testing.T) {
-	dir, tail := t.TempDir(), ""
-	withSmallSegments(t, dir, func(s *Store) {
-		for _, entry := range numberedEntries(1, 5, 100) {
-			must(t, s.Log.StoreLog(entry))
+	for _, intact := range []uint64{0, 2} {
+		dir, tail, header := t.TempDir(), "", int64(0)
+		withSmallSegments(t, dir, func(s *Store) {
+			must(t, s.Stable.SetUint64([]byte("CurrentTerm"), 1))
+			tail = filepath.Join(dir, lastSegment(s))
+			for _, entry := range numberedEntries(1, intact, 100) {
+				must(t, s.Log.StoreLog(entry))
+			}
+			end, err := endOfWrites(bytes.NewReader(readFile(t, tail)))
+			must(t, err)
+			header = max(end, segmentHeaderBytes)
+			for _, entry := range numberedEntries(intact+1, 5-intact, 100) {
+				must(t, s.Log.StoreLog(entry))
+			}
+			takeSnapshot(t, s.disk, 4, 1, "data")
+		})
+		damaged := readFile(t, tail)
+		damaged[header] ^= 0x10
+		must(t, os.WriteFile(tail, damaged, 0o600))
+		withSmallSegments(t, dir, func(s *Store) {
+			if err := s.PrepareReplay(5); !errors.Is(err, ErrDamaged) {
+				t.Errorf("the damage after %d entries is not reported: %v", intact, err)
+			}
+		})
+		if !bytes.Equal(readFile(t, tail), damaged) {
+			t.Errorf("the segment with %d intact entries was changed", intact)
 		}
-		tail = filepath.Join(dir, lastSegment(s))
-	})
-	damaged := readFile(t, tail)
-	damaged[segmentHeaderBytes] ^= 0x10
-	must(t, os.WriteFile(tail, damaged, 0o600))
-	withSmallSegments(t, dir, func(s *Store) {
-		if err := s.CheckReplay(5); !errors.Is(err, ErrDamaged) {
-			t.Errorf("the damage is not reported: %v", err)
-		}
-	})
-	if !bytes.Equal(readFile(t, tail), damaged) {
-		t.Error("the segment was changed")
 	}
 }
 
