@@ -15,6 +15,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -65,6 +66,45 @@ func TestConflictAfterSnapshot(t *testing.T) {
 	}
 	c.start(n.id, nil)
 	c.sameTapes(5)
+}
+
+// TestKilledAfterDroppingLog checks that a node does not miss the entries of an obsolete log if it was killed right
+// after it had dropped them during its start.
+func TestKilledAfterDroppingLog(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, nil)
+	n := c.leader()
+	propose(t, n, "one")
+	must(t, n.Snapshots.Take(t.Context()))
+	otherTerm := n.raft.CurrentTerm() + 1
+	c.stop(n.id)
+
+	// Replace the log with a longer log that conflicts with the snapshot.
+	s := n.openStorage(t)
+	end := s.Log.Last()
+	must(t, s.Log.DeleteRange(1, end))
+	for i := range end + 5 {
+		must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: otherTerm, Type: raft.LogNoop}))
+	}
+	id, err := identity.Open(s.Stable, n.id)
+	must(t, err)
+	must(t, id.NextBoot(s.Log.Last))
+	must(t, s.Close())
+
+	killed := t.TempDir()
+	copyFiles := sync.OnceFunc(func() { must(t, storage.Copy(n.dir, killed)) })
+	c.start(n.id, func(cfg *Config) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.AfterTruncate {
+				copyFiles()
+			}
+			return nil
+		}
+	})
+	c.stop(n.id)
+	n.dir = killed
+	c.start(n.id, nil)
+	c.sameTapes(1)
 }
 
 // openStorage opens the files of a node that is stopped.

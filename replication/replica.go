@@ -164,11 +164,11 @@ func (r *Replica) openStorage() (err error) {
 	if r.identity, err = identity.Open(r.storage.Stable, cfg.ID); err != nil {
 		return err
 	}
+	r.storage.Log.BeforeTruncate = r.identity.Truncated
 	// Check the log before raft starts, because raft would overlook some kinds of damage and panic on others.
 	if err := r.storage.PrepareReplay(r.identity.State().Stored); err != nil {
 		return err
 	}
-	r.storage.Log.BeforeTruncate = r.identity.Truncated
 	if err := r.identity.Truncated(r.storage.Log.Last()); err != nil {
 		return err
 	}
