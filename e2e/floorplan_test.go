@@ -251,6 +251,8 @@ var testImports = map[string][]string{
 	"node/offline": {"node", "node/nodetest"},
 	"node/reserve": {"fsm/doc", "fsm/event", "fsm/filter", "fsm/search"},
 	"replication":  {"e2e/simnet", "internal/ports", "replication/replay"},
+
+	"replication/replay": {"fsm"},
 }
 
 // layer orders the packages by purpose. Whatever floorPlan says, non-test files

@@ -27,12 +27,7 @@ func (s *Store) DropObsoleteLog() error {
 		return err
 	}
 	if last >= newest.Index {
-		var l raft.Log
-		err := s.Log.GetLog(newest.Index, &l)
-		if errors.Is(err, raft.ErrLogNotFound) || err == nil && l.Term == newest.Term {
-			return nil
-		}
-		if err != nil {
+		if conflict, err := s.Log.conflictsWith(newest); err != nil || !conflict {
 			return err
 		}
 	}
@@ -49,4 +44,23 @@ func (s *Store) DropObsoleteLog() error {
 		return fmt.Errorf("empty the log before snapshot %s: %w", newest.ID, err)
 	}
 	return nil
+}
+
+// conflictsWith reports whether the terms of the log show that it belongs to another history than the snapshot. If
+// the snapshot's last entry is no longer in the log, the following entry decides, because terms never decrease.
+func (s *Log) conflictsWith(snapshot *raft.SnapshotMeta) (bool, error) {
+	index := snapshot.Index
+	if s.Compacted(index) {
+		index++
+	}
+	var l raft.Log
+	switch err := s.read(index, &l); {
+	case errors.Is(err, raft.ErrLogNotFound):
+		return false, nil
+	case err != nil:
+		return false, asDamage(fmt.Sprintf("entry %d of the log", index), err)
+	case index == snapshot.Index:
+		return l.Term != snapshot.Term, nil
+	}
+	return l.Term < snapshot.Term, nil
 }

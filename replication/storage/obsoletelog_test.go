@@ -83,6 +83,28 @@ func TestLogAfterInstalledSnapshot(t *testing.T) {
 	}
 }
 
+// TestStaleEntriesAfterSnapshot checks that the entries which an installation has kept are dropped at the next start
+// only if their term precedes the term of the snapshot.
+func TestStaleEntriesAfterSnapshot(t *testing.T) {
+	for term, want := range map[uint64]uint64{1: 0, 2: 10, 3: 10} {
+		dir := t.TempDir()
+		withSmallSegments(t, dir, func(s *Store) {
+			must(t, s.Stable.SetUint64([]byte("CurrentTerm"), 3))
+			for i := range uint64(10) {
+				must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: term}))
+			}
+			takeSnapshot(t, s.disk, 5, 2, "data")
+			must(t, s.Log.Installed(5))
+		})
+		withSmallSegments(t, dir, func(s *Store) {
+			must(t, s.PrepareReplay(10))
+			if last := s.Log.Last(); last != want {
+				t.Errorf("a log of term %d ends at %d after a snapshot of term 2, want %d", term, last, want)
+			}
+		})
+	}
+}
+
 // TestLogEndsBeforeItBegins covers a log whose last segment has lost all entries that were not compacted, so that
 // its last index is lower than its first index. The snapshot includes the lost entries, so the storage must still
 // open.
