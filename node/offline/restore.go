@@ -301,13 +301,23 @@ func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
 func (r *restore) play(p *replay.Replay) error {
 	switch {
 	case r.fromNode:
-		work := filepath.Join(r.cfg.Dir, "source")
-		err := p.Folder(filepath.Join(r.source.Name, "raft"), work, r.cfg.Logger)
-		return errors.Join(r.endLog(p, err), os.RemoveAll(work))
+		return r.replayFolder(p)
 	case r.source.IsRepository():
 		return r.replayRepository(p)
 	}
 	return r.replayFile(p)
+}
+
+// replayFolder replays the data directory of a node. Damage can make the log end before entries that the node has
+// applied, which is treated like a gap in a continuous backup.
+func (r *restore) replayFolder(p *replay.Replay) error {
+	work := filepath.Join(r.cfg.Dir, "source")
+	err := p.Folder(filepath.Join(r.source.Name, "raft"), work, r.cfg.Logger)
+	err = r.endLog(p, err)
+	if err == nil && p.SourceApplied(p.Index()+1) && !r.reached() && !r.probing {
+		err = r.endAtGap()
+	}
+	return errors.Join(err, os.RemoveAll(work))
 }
 
 // replayFile replays a backup in a file, which it reads only once: it may be a pipe.
