@@ -22,7 +22,7 @@ import (
 func manualPages(t *testing.T) []string {
 	t.Helper()
 	pages := []string{
-		"README.md", "CONTRIBUTING.md", "CHANGELOG.md",
+		"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "e2e/benchmarks/README.md",
 		"e2e/README.md", "api/client/README.md", "cmd/kissvdb/commands/README.md", "cmd/kissvdb/transfer/README.md",
 	}
 	for _, pattern := range []string{"docs/*.md", "docs/decisions/*.md", "docs/releases/*.md", "docs/examples/*.md"} {
