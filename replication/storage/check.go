@@ -59,15 +59,12 @@ func (s *Log) check(pace func() error) error {
 	return nil
 }
 
-// checkEntry verifies the entry at index. It tries twice, because a read can fail spuriously while the end of the
-// log is being truncated or rewritten.
-func (s *Log) checkEntry(index uint64) (err error) {
-	for range 2 {
-		var l raft.Log
-		err = s.read(index, &l)
-		if err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, types.ErrClosed) {
-			return nil // The entry is intact, or was removed in the meantime.
-		}
+// checkEntry verifies the entry at index, unless it was removed in the meantime.
+func (s *Log) checkEntry(index uint64) error {
+	var l raft.Log
+	err := s.read(index, &l)
+	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, types.ErrClosed) {
+		return nil
 	}
 	return err
 }

@@ -122,9 +122,23 @@ func (s *Log) GetLog(index uint64, log *raft.Log) error {
 	return nil
 }
 
-// read reads the entry at index from the disk and verifies it. It does not return deleted entries, which
-// raft-wal 0.4.2 still finds in its active segment.
-func (s *Log) read(index uint64, log *raft.Log) (err error) {
+// read reads the entry at index from the disk and verifies it. The caller must not hold s.writing.
+//
+// raft-wal 0.4.2 can delete a segment that a slow reader still uses. A failed read is therefore repeated while
+// nothing can be deleted, and only a second failure indicates damage.
+func (s *Log) read(index uint64, log *raft.Log) error {
+	err := s.readOnce(index, log)
+	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
+		return err
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.readOnce(index, log)
+}
+
+// readOnce makes one attempt of read. It does not return deleted entries, which raft-wal 0.4.2 still finds in its
+// active segment.
+func (s *Log) readOnce(index uint64, log *raft.Log) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // raft-wal can panic on damaged data, because it does not validate its input.
 			err = fmt.Errorf("%w: %v", ErrDamaged, p)
