@@ -63,6 +63,13 @@ func TestFlood(t *testing.T) {
 		})
 		return peak
 	}
+	// A node grows once by about 4 MiB when it has stored its first blocks of events. The writes beside a slow flood
+	// reach that point, so pass it before the memory is measured.
+	for range 8 {
+		if _, _, err := node.Set(requestContext(t), "k", randomText(32<<10)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	// The first flood is a warm-up that grows the Go runtime's own tables to their full size, about 5 MiB.
 	measure()
 	// A node waits for up to ten seconds before it returns memory to the operating system.
