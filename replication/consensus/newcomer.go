@@ -52,11 +52,18 @@ func (t *transport) prepareIfEmpty(id raft.ServerID, term uint64, resp *raft.App
 
 // probeForEmpty is like prepareIfEmpty, but asks the member with a heartbeat. If a member lost its data after the log
 // had been compacted past it, raft sends the snapshot in args without having heard from the member.
-func (t *transport) probeForEmpty(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest) bool {
+//
+// It returns nil only if that snapshot may be sent. A member that has not answered may be restarting without its data.
+func (t *transport) probeForEmpty(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest) error {
 	var resp raft.AppendEntriesResponse
 	heartbeat := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
-	err := t.NetworkTransport.AppendEntries(id, target, heartbeat, &resp)
-	return err == nil && t.prepareIfEmpty(id, args.Term, &resp)
+	if err := t.NetworkTransport.AppendEntries(id, to, heartbeat, &resp); err != nil {
+		return err
+	}
+	if t.prepareIfEmpty(id, args.Term, &resp) {
+		return errSuperseded
+	}
+	return nil
 }
 
 // markEmpty records that the member with the given id has no data. It returns false if that is known already.

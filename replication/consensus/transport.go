@@ -226,9 +226,9 @@ func (t *transport) InstallSnapshot(
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	end := t.followers.beginInstall(id, args.Term, args.LastLogIndex)
-	if t.probeForEmpty(id, target, args) {
+	if err := t.probeForEmpty(id, target, args); err != nil {
 		end(false)
-		return errSuperseded
+		return err
 	}
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	end(err == nil && resp.Success)
