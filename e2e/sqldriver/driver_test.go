@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -333,24 +334,30 @@ func TestDraftsOption(t *testing.T) {
 	target, err := url.Parse(serve(t))
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
-	announced := make(chan string, 1)
-	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/v1/cluster":
-			w.WriteHeader(http.StatusUnauthorized)
-			return
-		case "/v1/sql/begin":
-			announced <- r.Header.Get("Kiss-Drafts")
-		}
-		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(gateway.Close)
 	for options, want := range map[string]string{"": "allow", "?drafts=false": ""} {
+		var begun atomic.Bool
+		gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch r.URL.Path {
+			case "/v1/cluster":
+				w.WriteHeader(http.StatusUnauthorized)
+				return
+			case "/v1/sql/begin":
+				if got := r.Header.Get("Kiss-Drafts"); got != want {
+					t.Errorf("with the options %q, the begin has Kiss-Drafts %q, want %q", options, got, want)
+				}
+				if !begun.Swap(true) { // The retry must have the same header.
+					w.WriteHeader(http.StatusBadGateway)
+					return
+				}
+			}
+			proxy.ServeHTTP(w, r)
+		}))
+		t.Cleanup(gateway.Close)
 		tx, err := openDB(t, gateway.URL+options).Begin()
 		must(t, err)
 		must(t, tx.Commit())
-		if got := <-announced; got != want {
-			t.Errorf("with the options %q, the begin has Kiss-Drafts %q, want %q", options, got, want)
+		if !begun.Load() {
+			t.Errorf("with the options %q, no begin has passed the gateway", options)
 		}
 	}
 }
