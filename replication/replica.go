@@ -164,6 +164,7 @@ func (r *Replica) openStorage() (err error) {
 	if r.identity, err = identity.Open(r.storage.Stable, cfg.ID); err != nil {
 		return err
 	}
+	// Set the hook first, because PrepareReplay may drop the log. The next start must not expect the dropped entries.
 	r.storage.Log.BeforeTruncate = r.identity.Truncated
 	// Check the log before raft starts, because raft would overlook some kinds of damage and panic on others.
 	if err := r.storage.PrepareReplay(r.identity.State().Stored); err != nil {
