@@ -107,7 +107,9 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 		return nil, err
 	}
 	f.queries.Commit(&f.change, f.format)
-	f.clock.applied(term, f.view.Time)
+	if e.Time != 0 { // The entry that founds a cluster has no time.
+		f.clock.applied(term, f.view.Time)
+	}
 	if wantChecksum {
 		if err := f.startChecksum(index); err != nil {
 			return nil, err

@@ -53,6 +53,22 @@ type formats struct {
 	slowAt atomic.Pointer[time.Time]
 }
 
+// formatRecord returns a record whose only effect is to raise the format of the log.
+func formatRecord(format uint64) []byte {
+	return record.Wrap(record.Header{Format: format}, record.Noop{}.Append(nil)).Encoded
+}
+
+// foundingEntry returns the first entry of a cluster whose founders all understand the given format. With that
+// format in the log from the beginning, a founder that is slow or down is never mistaken for an outdated member.
+// The entry has no time, because followers trust the store's first timestamp only once they have caught up.
+func foundingEntry(format uint64) []byte {
+	if format == 0 {
+		return nil
+	}
+	e := record.Entry{Records: [][]byte{formatRecord(min(format, record.FormatVersioned))}}
+	return e.Append(nil)
+}
+
 // usedFormat returns the newest format of the records in the log so far.
 func usedFormat(store *fsm.FSM) (used uint64) {
 	store.View(func(v *fsm.View) { used = v.Format })

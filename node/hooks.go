@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
@@ -51,4 +52,12 @@ func (h *Hooks) setDefaults() {
 	if h.Machine == nil {
 		h.Machine = func(store *fsm.FSM) replication.StateMachine { return store }
 	}
+}
+
+// format returns the newest record format that the node reports to the other members.
+func (h *Hooks) format() uint64 {
+	if h.FirstFormat {
+		return 0
+	}
+	return record.Format
 }

@@ -188,6 +188,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		Dir:            dir,
 		Machine:        h.Machine(b.store),
 		MachineVersion: fsm.Version,
+		FoundingEntry:  foundingEntry,
 		LogEnds:        b.store.LogEnds,
 		BackgroundTime: b.store.SQL().BackgroundTime,
 		BeforeSnapshot: func(ctx context.Context) { reserve.AwaitWAL(ctx, b.store, b.disk.Account) },
@@ -203,6 +204,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		},
 		Cluster: replication.Cluster{
 			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Permanent: c.Permanent, Configured: configured,
+			Format:      h.format(),
 			Info:        b.info,
 			AdmitMember: func(info []byte) error { return checkJoiningFormat(b.store, info) },
 			Clock:       func() replication.Reading { return replication.Reading(b.store.Reading()) },
@@ -292,7 +294,7 @@ func (b *builder) info() []byte {
 	}
 	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
-		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
+		Format: b.hooks.format(), Offset: b.store.Offset(), Checksums: b.store.Checksums(),
 		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, SQLAwaitsRoom: sql.AwaitsRoom, Indexing: isIndexing(b.store),
 		DiskState: b.disk.State(), DiskNear: b.disk.Near(), DiskFull: b.disk.Free() < space.ForDeletes,
 		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
@@ -301,9 +303,6 @@ func (b *builder) info() []byte {
 	i.DiskFree, _, i.DiskReserve = b.disk.Usage()
 	i.Memory, i.MemoryLimit = b.memory.Usage()
 	i.TableRoom = b.memory.ForTables()
-	if b.hooks.FirstFormat {
-		i.Format = 0
-	}
 	if n != nil {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()

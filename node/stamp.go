@@ -57,8 +57,7 @@ func (s *stamper) raiseFormat(ctx context.Context) {
 	if !s.formats.allSupport(ctx, record.FormatVersioned) {
 		return
 	}
-	request := record.Wrap(record.Header{Format: record.FormatVersioned}, record.Noop{}.Append(nil))
-	if _, err := s.replicate(ctx, request.Encoded); err != nil {
+	if _, err := s.replicate(ctx, formatRecord(record.FormatVersioned)); err != nil {
 		s.log.Debug("cannot raise the record format", "error", err)
 	}
 }

@@ -60,6 +60,10 @@ type Config struct {
 	// Peers with a different version are refused, because their data could diverge. If it is empty, all
 	// peers are accepted.
 	MachineVersion string
+	// FoundingEntry returns an entry for Machine that is committed together with the id of a new cluster, and so
+	// precedes all reads and writes. format is the lowest Cluster.Format of the founders, or 0 if it is unknown.
+	// The entry may be applied again if the first leader fails. The function and its result may be nil.
+	FoundingEntry func(format uint64) []byte
 	// LogEnds is called by Open with the index of the last entry in the stored log, before Machine is used.
 	LogEnds func(index uint64)
 	// BackgroundTime is machine.Config.BackgroundTime, and may be nil.
@@ -150,6 +154,9 @@ func (c Config) withDefaults() Config {
 	c.Retention.TrailingLogs = cmp.Or(c.Retention.TrailingLogs, math.MaxUint64)
 	if c.Dir == "" {
 		c.Retention.TrailingLogs = 64 // An in-memory node has no followers that could need old entries.
+	}
+	if c.FoundingEntry == nil {
+		c.FoundingEntry = func(uint64) []byte { return nil }
 	}
 	if c.Settle == nil {
 		c.Settle = func(context.Context) {}

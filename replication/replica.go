@@ -232,6 +232,7 @@ func (r *Replica) wire(reroute task.Signal) {
 		Timeouts: cfg.Timeouts, TrailingLogs: cfg.Retention.TrailingLogs, LogBytes: cfg.Retention.LogBytes,
 		ClusterID: r.identity.Cluster, Confirmed: r.Self.Confirmed, DiskFull: cfg.Disk.Full,
 		Space: cfg.Disk.Space, Waste: cfg.Disk.Waste, PrepareInstall: r.prepareInstall,
+		FoundingEntry:  func() []byte { return cfg.FoundingEntry(r.Gossip.FoundersFormat()) },
 		OnLeaderChange: reroute.Notify,
 		Tasks:          r.tasks, Logger: log, Failpoint: cfg.Failpoint,
 	})

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ type Leadership struct {
 	ctx       context.Context
 	log       *slog.Logger
 	clusterID func() peer.ClusterID
+	founding  func() []byte
 	onChange  func()
 
 	opened atomic.Uint64 // the term whose opening entry this node has committed as the leader, or 0
@@ -168,11 +170,7 @@ func (l *Leadership) openTerms() {
 func (l *Leadership) openTerm() {
 	for l.core.State() == raft.Leader && l.ctx.Err() == nil {
 		term := l.core.CurrentTerm()
-		id := l.clusterID()
-		if !id.Known() {
-			id = peer.NewClusterID()
-		}
-		_, at, err := l.core.append(append([]byte{session.EntryOpening}, id[:]...))
+		_, at, err := l.core.append(l.openingEntry())
 		if err == nil && at.Term == term {
 			l.setOpened(term)
 			return
@@ -180,6 +178,17 @@ func (l *Leadership) openTerm() {
 		l.log.Warn("the first entry of this leader's term is not committed yet", "term", term, "error", err)
 		l.WaitChange(l.ctx)
 	}
+}
+
+// openingEntry encodes the opening entry of a term. If the cluster has no id yet, the entry founds the cluster.
+func (l *Leadership) openingEntry() []byte {
+	id := l.clusterID()
+	var founding []byte
+	if !id.Known() {
+		id = peer.NewClusterID()
+		founding = l.founding()
+	}
+	return slices.Concat([]byte{session.EntryOpening}, id[:], founding)
 }
 
 func (l *Leadership) setOpened(term uint64) {

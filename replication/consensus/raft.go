@@ -49,6 +49,7 @@ type Config struct {
 	LogBytes     uint64 // the size limit of the log
 
 	ClusterID      func() peer.ClusterID // returns the cluster id, or zero if it is not known yet
+	FoundingEntry  func() []byte         // returns the state machine's first entry in a new cluster, or nil
 	Confirmed      func() bool           // reports whether this node may take part in elections
 	DiskFull       func() bool           // reports whether this node must refuse entries for lack of space
 	OnLeaderChange func()                // called when the leader changes; must not block
@@ -101,7 +102,8 @@ func New(cfg Config) *Raft {
 	c := &core{id: cfg.ID, enqueueTimeout: cfg.Timeouts.Enqueue, stopped: make(chan struct{})}
 	r := &Raft{state: c, cfg: cfg, core: c, Roster: &Roster{core: c}}
 	r.Leadership = &Leadership{
-		core: c, ctx: cfg.Tasks, log: cfg.Logger, clusterID: cfg.ClusterID, onChange: cfg.OnLeaderChange,
+		core: c, ctx: cfg.Tasks, log: cfg.Logger,
+		clusterID: cfg.ClusterID, founding: cfg.FoundingEntry, onChange: cfg.OnLeaderChange,
 		changed: make(chan struct{}), gained: make(chan bool, 1),
 	}
 	appliedBefore, _ := cfg.Storage.Applied.Position()

@@ -55,6 +55,9 @@ type State struct {
 
 	// Fresh is true if the node started without data, and has neither founded nor joined a cluster yet.
 	Fresh bool `json:"fresh,omitempty"`
+	// FoundersFormat is the newest format of entries that all founders understood when this node founded its
+	// cluster. It is 0 if that format is unknown.
+	FoundersFormat uint64 `json:"founders_format,omitempty"`
 	// Restored is true if the node was restored from a backup, and its new cluster does not accept writes
 	// yet.
 	Restored bool `json:"restored,omitempty"`
@@ -254,6 +257,15 @@ func (id *Store) SetFresh(fresh bool) error {
 		changed := s.Fresh != fresh
 		s.Fresh = fresh
 		return changed
+	})
+}
+
+// Founded records that the node is a founder of its cluster, and that all founders understand the given format.
+func (id *Store) Founded(format uint64) error {
+	return id.update(func(s *State) bool {
+		s.Fresh = false
+		s.FoundersFormat = format
+		return true
 	})
 }
 

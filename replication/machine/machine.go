@@ -235,7 +235,7 @@ func (m *Machine) apply(l *raft.Log) (Response, error) {
 	var err error
 	switch kind, data := l.Data[0], l.Data[1:]; kind {
 	case session.EntryOpening:
-		err = m.open(data)
+		err = m.open(l.Index, l.Term, data)
 	case session.EntryBatches:
 		if m.cfg.Traced {
 			m.started.Store(&applyStart{index: l.Index, at: time.Now()})
@@ -273,17 +273,25 @@ func (m *Machine) applyBatches(at session.Position, data []byte) (results [][]by
 }
 
 // open applies an opening entry, which is the entry that each leader writes at the beginning of its term. data
-// holds the cluster id. The first opening entry in the log sets the id, and later opening entries only repeat it.
-func (m *Machine) open(data []byte) error {
+// begins with the cluster id. The first opening entry in the log sets the id, and later opening entries only repeat
+// it. Any remaining bytes are an entry for the state machine.
+func (m *Machine) open(index, term uint64, data []byte) error {
 	var id peer.ClusterID
-	if len(data) != len(id) {
+	if len(data) < len(id) {
 		return errors.New("malformed opening entry")
 	}
 	copy(id[:], data)
-	if m.cluster.Known() {
+	if !m.cluster.Known() {
+		if err := m.adopt(id); err != nil {
+			return err
+		}
+	}
+	founding := data[len(id):]
+	if len(founding) == 0 {
 		return nil
 	}
-	return m.adopt(id)
+	_, err := m.sm.Apply(index, term, founding)
+	return err
 }
 
 func (m *Machine) adopt(id peer.ClusterID) error {

@@ -41,6 +41,7 @@ type helloExtension struct {
 	Cluster string                     `json:"cluster,omitempty"`
 	Joined  bool                       `json:"joined,omitempty"` // whether the sender joined rather than founded
 	Rulings map[string]identity.Ruling `json:"rulings,omitempty"`
+	Format  uint64                     `json:"format,omitempty"` // the sender's Settings.Format, or 0 before release 0.6
 }
 
 type helloReply struct {
@@ -77,6 +78,7 @@ const (
 type Gossip struct {
 	cfg       *Config
 	founders  founders
+	formats   sync.Map // the format that each peer has reported while the cluster had no id, by node id
 	clocks    clocks
 	sightings sightings
 	twins     twins
@@ -211,6 +213,7 @@ func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloR
 	if reply.Duplicate, err = g.isTwin(ctx, caller, h.Start, false); err != nil || reply.Duplicate {
 		return reply, err
 	}
+	g.noteFormat(from, h.Format)
 	g.founders.note(from, h.Start, (h.Empty || h.Blank) && h.Founding == g.foundingHash(), h.Joined)
 	if g.undecided() && !h.Blank {
 		return reply, nil
@@ -237,7 +240,9 @@ func (g *Gossip) undecided() bool { return g.cfg.Roster.Empty() && !g.cfg.Identi
 
 func (g *Gossip) extension() helloExtension {
 	stored := g.cfg.Identity.State()
-	return helloExtension{Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings}
+	return helloExtension{
+		Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings, Format: g.cfg.Format,
+	}
 }
 
 func (g *Gossip) hello() hello {
@@ -293,6 +298,7 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 			g.clocks.set(m.ID, *reply.Time, sent, g.cfg.Steady())
 		}
 		g.cfg.Roster.Reached(m.ID, m.Address)
+		g.noteFormat(m.ID, reply.Format)
 		founder := (reply.Empty || reply.Blank) && reply.Founding == g.foundingHash()
 		g.founders.note(m.ID, reply.Start, founder, reply.Joined)
 	}

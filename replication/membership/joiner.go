@@ -152,7 +152,7 @@ func (j *Joiner) step(from state) error {
 		return j.found()
 	case stateOutdated:
 		if j.foundedByOthers() {
-			return j.cfg.Identity.SetFresh(false)
+			return j.becomeFounder()
 		}
 		return j.rejoin()
 	case stateRemoved:

@@ -47,6 +47,8 @@ type Settings struct {
 	// those fields for this run. Otherwise it is nil.
 	Configured *JoinSetting
 
+	// Format is the newest format of entries that this node's state machine understands.
+	Format uint64
 	// Info returns the opaque bytes that this node reports to the other members as Status.Info.
 	Info func() []byte
 	// AdmitMember is called with the Info of a node that wants to join; an error refuses it.

@@ -7,8 +7,11 @@ import (
 
 // The first byte of every log entry is its kind.
 const (
-	EntryOpening = 1 // the first entry of a term, with the cluster's id
-	EntryBatches = 2 // records for the state machine, with their tickets
+	// EntryOpening is the first entry of a term, and holds the cluster's id. When a cluster is founded, an entry
+	// for the state machine may follow the id.
+	EntryOpening = 1
+	// EntryBatches holds records for the state machine, with their tickets.
+	EntryBatches = 2
 )
 
 // Batch describes one batch of an entry: its ticket and number of records.
