@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -85,6 +86,9 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 	defer l.mu.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.closed {
+		return os.ErrClosed
+	}
 	if f.file != nil {
 		return nil
 	}
@@ -124,8 +128,9 @@ type segmentFile struct {
 	unsynced  atomic.Bool
 	dirSynced atomic.Bool // whether the file's directory entry has been synced
 
-	mu   sync.RWMutex // held for reading while the file is in use
-	file types.WritableFile
+	mu     sync.RWMutex // held for reading while the file is in use
+	file   types.WritableFile
+	closed bool // whether Close has been called
 }
 
 // use calls the given function with the segment's file, which it reopens if necessary.
@@ -183,13 +188,15 @@ func (f *segmentFile) Sync() error {
 	})
 }
 
-// Close implements io.Closer. The file must not be used afterwards.
+// Close implements io.Closer. Later reads fail instead of reopening the file, which would keep the space of a
+// deleted segment in use.
 func (f *segmentFile) Close() error {
 	f.files.mu.Lock()
 	defer f.files.mu.Unlock()
 	f.files.open = slices.DeleteFunc(f.files.open, func(other *segmentFile) bool { return other == f })
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.closed = true
 	return f.closeLocked()
 }
 

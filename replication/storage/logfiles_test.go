@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"syscall"
@@ -55,6 +56,9 @@ func TestFewOpenSegments(t *testing.T) {
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
+	}
+	if _, err := segments[0].ReadAt(make([]byte, 1), 0); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("a read of a closed segment returned %v, want %v", err, os.ErrClosed)
 	}
 	if len(files.open) != 0 {
 		t.Errorf("%d segments are still open", len(files.open))
