@@ -200,7 +200,7 @@ var floorPlan = map[string][]string{
 		"replication/peer", "replication/session", "replication/storage",
 	},
 	"replication/replay": {
-		"replication/consensus", "replication/logpart", "replication/machine", "replication/peer",
+		"replication/consensus", "replication/identity", "replication/logpart", "replication/machine", "replication/peer",
 		"replication/session", "replication/storage",
 	},
 	"replication/session": {},

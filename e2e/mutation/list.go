@@ -185,7 +185,7 @@ var mutations = []mutation{
 		name:   "torn-log",
 		breaks: "a node does not vote with a log whose end is missing",
 		file:   "replication/storage/damage.go",
-		old:    "have < stored {",
+		old:    "end < stored {",
 		new:    "have < min(stored, 0) {",
 		by:     test("e2e", "TestTornLogIsNoMajority"), says: "get k:",
 	},

@@ -41,6 +41,14 @@ func TestRestoreFromShortenedLog(t *testing.T) {
 	if _, err := restore(offline.RestorePoint{Time: time.Now()}); !errors.Is(err, archive.ErrGap) {
 		t.Errorf("the restore to a moment after the damage returned %v, want %v", err, archive.ErrGap)
 	}
+
+	// A power failure can lose the applied position, which is not synced.
+	if err := os.Remove(filepath.Join(dir, "raft", "applied")); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := restore(offline.RestorePoint{}); err != nil || r.Complete {
+		t.Errorf("without the applied position, the restore returned %+v, %v, want an incomplete restore", r, err)
+	}
 }
 
 // eraseLogFrom overwrites the only segment of a node's log with zeros, beginning at the given text.

@@ -98,7 +98,7 @@ func (r *restore) warnOfOrphans(repository *archive.Repository) {
 func (r *restore) endAtGap() error {
 	if !r.to.given() {
 		r.incomplete = true
-		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored",
+		r.cfg.Logger.Warn("a part of the log is missing: later changes are not restored",
 			"after_offset", r.Offset())
 		return nil
 	}

@@ -309,12 +309,12 @@ func (r *restore) play(p *replay.Replay) error {
 }
 
 // replayFolder replays the data directory of a node. Damage can make the log end before entries that the node has
-// applied, which is treated like a gap in a continuous backup.
+// stored, which is treated like a gap in a continuous backup.
 func (r *restore) replayFolder(p *replay.Replay) error {
 	work := filepath.Join(r.cfg.Dir, "source")
 	err := p.Folder(filepath.Join(r.source.Name, "raft"), work, r.cfg.Logger)
 	err = r.endLog(p, err)
-	if err == nil && p.SourceApplied(p.Index()+1) && !r.reached() && !r.probing {
+	if err == nil && p.Shortened() && !r.reached() && !r.probing {
 		err = r.endAtGap()
 	}
 	return errors.Join(err, os.RemoveAll(work))

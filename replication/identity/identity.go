@@ -96,18 +96,30 @@ type Start struct {
 	Nonce uint64 `json:"nonce"`
 }
 
+// Read returns the saved state without changing it. found is false if no node has opened the directory yet.
+func Read(stable raft.StableStore) (s State, found bool, err error) {
+	b, err := stable.Get(key)
+	if err != nil && !storage.IsNotFound(err) {
+		return State{}, false, fmt.Errorf("read identity: %w", err)
+	}
+	if len(b) == 0 {
+		return State{}, false, nil
+	}
+	if err := json.Unmarshal(b, &s); err != nil {
+		return State{}, false, fmt.Errorf("read identity: %w", err)
+	}
+	return s, true, nil
+}
+
 // Open reads the identity and durably raises the boot number. It
 // refuses a directory that belongs to another node.
 func Open(stable raft.StableStore, nodeID string) (*Store, error) {
-	id := &Store{stable: stable, nonce: rand.Uint64()}
-	b, err := stable.Get(key)
-	if err != nil && !storage.IsNotFound(err) {
-		return nil, fmt.Errorf("read identity: %w", err)
+	state, found, err := Read(stable)
+	if err != nil {
+		return nil, err
 	}
-	if len(b) > 0 {
-		if err := json.Unmarshal(b, &id.state); err != nil {
-			return nil, fmt.Errorf("read identity: %w", err)
-		}
+	id := &Store{stable: stable, state: state, nonce: rand.Uint64()}
+	if found {
 		if id.state.NodeID != nodeID {
 			return nil, fmt.Errorf("the data directory belongs to node %q, not to %q: "+
 				"set NODE_ID to that name, or use another DATA_DIR", id.state.NodeID, nodeID)

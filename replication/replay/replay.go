@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/logpart"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
@@ -27,6 +28,7 @@ type Replay struct {
 	failed error
 	last   uint32 // checksum of the last entry applied from a logpart.Part, or 0 if there was none
 	known  uint64 // the highest index that the source node is known to have applied
+	cut    bool   // whether the source's log ends before an entry that the node had stored
 }
 
 // New returns a Replay that applies entries to sm.
@@ -42,6 +44,9 @@ func (p *Replay) Index() uint64 { return p.m.Applied.Index() }
 // SourceApplied reports whether the node that wrote the log is known to have applied the entry at index,
 // and so may have acknowledged its writes.
 func (p *Replay) SourceApplied(index uint64) bool { return index <= p.known }
+
+// Shortened reports, after Folder has applied the whole log, whether damage has removed entries from its end.
+func (p *Replay) Shortened() bool { return p.cut || p.SourceApplied(p.Index()+1) }
 
 // Cluster returns the id of the cluster whose backup or log was applied.
 func (p *Replay) Cluster() string { return p.m.Cluster().String() }
@@ -93,8 +98,26 @@ func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	p.known, _ = s.Applied.Position()
+	if err := p.readProgress(s); err != nil {
+		return errors.Join(err, s.Close())
+	}
 	return errors.Join(p.storage(s), s.Close())
+}
+
+// readProgress reads the two records of how far the node had come. The applied position is current, but a power
+// failure can lose it. The identity is synced, but only every few seconds.
+func (p *Replay) readProgress(s *storage.Store) error {
+	p.known, _ = s.Applied.Position()
+	saved, _, err := identity.Read(s.Stable)
+	if err != nil {
+		return err
+	}
+	_, end, err := s.Extent()
+	if err != nil {
+		return err
+	}
+	p.cut = end < saved.Stored
+	return nil
 }
 
 // storage applies the newest snapshot in s that the state machine accepts, and the log after it. Without

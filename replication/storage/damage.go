@@ -69,20 +69,29 @@ func asDamage(what string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrDamaged, what, err)
 }
 
+// Extent returns the index of the newest snapshot, and the index at which the data of a store that was just opened
+// ends. The data ends with the log, or with the snapshot if that is newer.
+func (s *Store) Extent() (snapshot, end uint64, err error) {
+	snapshots, err := s.Snapshots.List()
+	if err != nil {
+		return 0, 0, err
+	}
+	if len(snapshots) > 0 {
+		snapshot = snapshots[0].Index
+	}
+	return snapshot, max(s.Log.lastAtOpen, snapshot), nil
+}
+
 // PrepareReplay checks the entries that raft will replay, because raft panics if one is missing. stored is the last
 // index that the log is known to have reached. An obsolete log is dropped only after the comparison with stored,
 // because a damaged log can look obsolete, and must be kept.
 func (s *Store) PrepareReplay(stored uint64) error {
-	snapshots, err := s.Snapshots.List()
+	newest, end, err := s.Extent()
 	if err != nil {
 		return err
 	}
-	newest := uint64(0)
-	if len(snapshots) > 0 {
-		newest = snapshots[0].Index
-	}
-	if have := max(s.Log.lastAtOpen, newest); have < stored {
-		return fmt.Errorf("%w: the log ends at entry %d, but had reached entry %d", ErrDamaged, have, stored)
+	if end < stored {
+		return fmt.Errorf("%w: the log ends at entry %d, but had reached entry %d", ErrDamaged, end, stored)
 	}
 	if err := s.DropObsoleteLog(); err != nil {
 		return err
