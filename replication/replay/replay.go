@@ -28,7 +28,7 @@ type Replay struct {
 	failed error
 	last   uint32 // checksum of the last entry applied from a logpart.Part, or 0 if there was none
 	known  uint64 // the highest index that the source node is known to have applied
-	cut    bool   // whether the source's log ends before an entry that the node had stored
+	stored uint64 // the highest index that the source node is known to have stored
 }
 
 // New returns a Replay that applies entries to sm.
@@ -46,7 +46,7 @@ func (p *Replay) Index() uint64 { return p.m.Applied.Index() }
 func (p *Replay) SourceApplied(index uint64) bool { return index <= p.known }
 
 // Shortened reports, after Folder has applied the whole log, whether damage has removed entries from its end.
-func (p *Replay) Shortened() bool { return p.cut || p.SourceApplied(p.Index()+1) }
+func (p *Replay) Shortened() bool { return p.Index() < max(p.known, p.stored) }
 
 // Cluster returns the id of the cluster whose backup or log was applied.
 func (p *Replay) Cluster() string { return p.m.Cluster().String() }
@@ -104,19 +104,23 @@ func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 	return errors.Join(p.storage(s), s.Close())
 }
 
-// readProgress reads the two records of how far the node had come. The applied position is current, but a power
-// failure can lose it. The identity is synced, but only every few seconds.
+// readProgress reads how far the node had come. The applied position is current, but a power failure can lose it.
+// identity.State.Stored is synced, but only every few seconds.
 func (p *Replay) readProgress(s *storage.Store) error {
 	p.known, _ = s.Applied.Position()
 	saved, _, err := identity.Read(s.Stable)
 	if err != nil {
 		return err
 	}
-	_, end, err := s.Extent()
+	snapshot, end, err := s.Extent()
 	if err != nil {
 		return err
 	}
-	p.cut = end < saved.Stored
+	p.stored = snapshot
+	// An intact log counts only as far as it is replayed, because an installed snapshot may have made it obsolete.
+	if end < saved.Stored {
+		p.stored = saved.Stored
+	}
 	return nil
 }
 
