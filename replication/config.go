@@ -62,7 +62,7 @@ type Config struct {
 	MachineVersion string
 	// FoundingEntry returns an entry for Machine that is committed together with the id of a new cluster, and so
 	// precedes all reads and writes. format is the lowest Cluster.Format of the founders, or 0 if it is unknown.
-	// The entry may be applied again if the first leader fails. The function and its result may be nil.
+	// If the first leader fails, its successor may append a second such entry. The function and its result may be nil.
 	FoundingEntry func(format uint64) []byte
 	// LogEnds is called by Open with the index of the last entry in the stored log, before Machine is used.
 	LogEnds func(index uint64)

@@ -50,8 +50,9 @@ func (t *transport) prepareIfEmpty(id raft.ServerID, term uint64, resp *raft.App
 	return true
 }
 
-// probeForEmpty is like prepareIfEmpty, but asks the member with a heartbeat. If a member lost its data after the log
-// had been compacted past it, raft sends the snapshot in args without having heard from the member.
+// probeForEmpty asks the member with a heartbeat whether it has data, and returns errSuperseded if prepareIfEmpty has
+// acted on the answer. If a member lost its data after the log had been compacted past it, raft sends the snapshot in
+// args without having heard from the member.
 //
 // It returns nil only if that snapshot may be sent. A member that has not answered may be restarting without its data.
 func (t *transport) probeForEmpty(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest) error {

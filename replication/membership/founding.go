@@ -66,38 +66,6 @@ func (f *founders) has(id string) bool {
 	return seen
 }
 
-// noteFormat records the Settings.Format of a peer for FoundersFormat.
-func (g *Gossip) noteFormat(id string, format uint64) {
-	if !g.cfg.Identity.Cluster().Known() {
-		g.formats.Store(id, format)
-	}
-}
-
-// FoundersFormat returns the lowest Settings.Format among the members of a cluster that has no id yet, or 0 if a
-// member's format is unknown. It needs no member to be reachable, because a node bootstraps only after all founders
-// have answered.
-func (g *Gossip) FoundersFormat() uint64 {
-	var members []peer.Member
-	for _, s := range g.cfg.Roster.Servers() {
-		members = append(members, g.cfg.Roster.Member(s))
-	}
-	return g.lowestFormat(members)
-}
-
-// lowestFormat returns the lowest Settings.Format of this node and the given founders. For a founder that has not
-// reported since this node started, it uses the format that was saved when this node bootstrapped.
-func (g *Gossip) lowestFormat(founders []peer.Member) uint64 {
-	lowest := g.cfg.Format
-	for _, m := range founders {
-		if reported, ok := g.formats.Load(m.ID); ok {
-			lowest = min(lowest, reported.(uint64))
-		} else if m.ID != g.cfg.ID {
-			lowest = min(lowest, g.cfg.Identity.State().FoundersFormat)
-		}
-	}
-	return lowest
-}
-
 // AwaitsAdmission reports whether this node must refuse log entries from the given leader. A node without data
 // accepts no entries until the leader has handled its join request, which demotes any voter with the same id.
 // Otherwise the node's acknowledgments would count as that voter's and could commit entries. If the voter were
@@ -152,7 +120,7 @@ func (j *Joiner) found() error {
 
 // becomeFounder durably records that this node is one of the founders of its cluster.
 func (j *Joiner) becomeFounder() error {
-	return j.cfg.Identity.Founded(j.gossip.lowestFormat(j.cfg.founders()))
+	return j.cfg.Identity.Founded(j.gossip.formats.lowest(j.cfg.founders()))
 }
 
 // joinHolder tries to join an existing cluster. If that cluster has no leader, the error tells the operator what to

@@ -41,7 +41,7 @@ type helloExtension struct {
 	Cluster string                     `json:"cluster,omitempty"`
 	Joined  bool                       `json:"joined,omitempty"` // whether the sender joined rather than founded
 	Rulings map[string]identity.Ruling `json:"rulings,omitempty"`
-	Format  uint64                     `json:"format,omitempty"` // the sender's Settings.Format, or 0 before release 0.6
+	formatReport
 }
 
 type helloReply struct {
@@ -78,7 +78,7 @@ const (
 type Gossip struct {
 	cfg       *Config
 	founders  founders
-	formats   sync.Map // the format that each peer has reported while the cluster had no id, by node id
+	formats   *founderFormats
 	clocks    clocks
 	sightings sightings
 	twins     twins
@@ -87,7 +87,9 @@ type Gossip struct {
 }
 
 // NewGossip returns a Gossip, which sends nothing by itself until Run.
-func NewGossip(cfg *Config) *Gossip { return &Gossip{cfg: cfg, urgent: task.NewSignal()} }
+func NewGossip(cfg *Config) *Gossip {
+	return &Gossip{cfg: cfg, formats: newFounderFormats(cfg), urgent: task.NewSignal()}
+}
 
 // Run gossips until Config.Tasks ends. Before each round, it increments this node's boot number if the log has
 // grown. An earlier copy of the data directory then has a lower boot number than the peers have seen, so they
@@ -213,8 +215,9 @@ func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloR
 	if reply.Duplicate, err = g.isTwin(ctx, caller, h.Start, false); err != nil || reply.Duplicate {
 		return reply, err
 	}
-	g.noteFormat(from, h.Format)
-	g.founders.note(from, h.Start, (h.Empty || h.Blank) && h.Founding == g.foundingHash(), h.Joined)
+	sameList := h.Founding == g.foundingHash()
+	g.formats.note(from, h.formatReport, sameList)
+	g.founders.note(from, h.Start, (h.Empty || h.Blank) && sameList, h.Joined)
 	if g.undecided() && !h.Blank {
 		return reply, nil
 	}
@@ -241,7 +244,7 @@ func (g *Gossip) undecided() bool { return g.cfg.Roster.Empty() && !g.cfg.Identi
 func (g *Gossip) extension() helloExtension {
 	stored := g.cfg.Identity.State()
 	return helloExtension{
-		Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings, Format: g.cfg.Format,
+		Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings, formatReport: g.formats.report(),
 	}
 }
 
@@ -298,8 +301,9 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 			g.clocks.set(m.ID, *reply.Time, sent, g.cfg.Steady())
 		}
 		g.cfg.Roster.Reached(m.ID, m.Address)
-		g.noteFormat(m.ID, reply.Format)
-		founder := (reply.Empty || reply.Blank) && reply.Founding == g.foundingHash()
+		sameList := reply.Founding == g.foundingHash()
+		g.formats.note(m.ID, reply.formatReport, sameList)
+		founder := (reply.Empty || reply.Blank) && sameList
 		g.founders.note(m.ID, reply.Start, founder, reply.Joined)
 	}
 	// If this node's boot number has changed during the call, the node may have rejoined. reply.Duplicate and

@@ -8,7 +8,7 @@ import (
 // TestMessages pins the JSON that nodes of different releases exchange.
 func TestMessages(t *testing.T) {
 	const start, removed = `{"boot":1,"nonce":2}`, `{"n3":{"index":3,"address":"c:1"}}`
-	const news = `"cluster":"c","joined":true,"rulings":{"n2":{"index":4,"vote":1}},"format":13`
+	const news = `"cluster":"c","joined":true,"rulings":{"n2":{"index":4,"vote":1}},"format":14,"founders_format":13`
 	for text, message := range map[string]any{
 		`{"start":` + start + `,"address":"a:1","empty":true,"blank":true,"seen":{"n2":` + start + `},"founding":"f","removed":` + removed + `}`: &hello{},
 
