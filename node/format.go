@@ -60,7 +60,9 @@ func formatRecord(format uint64) []byte {
 
 // foundingEntry returns the first entry of a cluster whose founders all understand the given format. With that
 // format in the log from the beginning, a founder that is slow or down is never mistaken for an outdated member.
-// The entry has no time, because followers trust the store's first timestamp only once they have caught up.
+//
+// The entry has no time. Followers apply it before they know that they have caught up, so they would take a time in
+// it for an old timestamp, and regard their clocks as estimates.
 func foundingEntry(format uint64) []byte {
 	if format == 0 {
 		return nil
@@ -78,6 +80,21 @@ func usedFormat(store *fsm.FSM) (used uint64) {
 // used returns the newest record format in this node's log.
 func (f *formats) used() uint64 { return usedFormat(f.store) }
 
+// awaitUsed is like used, but if the result would be below format, it first waits until this node has applied the
+// entries that were committed when it started. A node that has just started has no report from a member that is
+// unreachable, so the log is the only evidence of what that member supports.
+func (f *formats) awaitUsed(ctx context.Context, format uint64) (uint64, error) {
+	if used := f.used(); used >= format {
+		return used, nil
+	}
+	select {
+	case <-f.recovered:
+		return f.used(), nil
+	case <-ctx.Done():
+		return 0, errStarting
+	}
+}
+
 // require returns an error unless all members understand the given record format.
 func (f *formats) require(ctx context.Context, format uint64) error {
 	if format == 0 || format <= f.used() {
@@ -85,6 +102,9 @@ func (f *formats) require(ctx context.Context, format uint64) error {
 	}
 	names, err := f.outdated(ctx, format)
 	if err != nil || len(names) == 0 {
+		return err
+	}
+	if used, err := f.awaitUsed(ctx, format); err != nil || used >= format {
 		return err
 	}
 	return fault.New(fault.Overloaded,
@@ -110,8 +130,10 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 		// operation that needs the format.
 		return oldest, nil
 	}
-	if !needed && f.keepsAsGroup(ctx, p) {
-		return record.FormatGroups, nil
+	if !needed {
+		if keeps, err := f.keepsAsGroup(ctx, p); err != nil || keeps {
+			return record.FormatGroups, err
+		}
 	}
 	if !needed && !guarded {
 		return 0, nil
@@ -119,12 +141,8 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	if f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
 	}
-	// Wait until this node has reapplied its log. After a restart, it has no report from a member that is
-	// unreachable, so the formats already used in the log are the only evidence of what that member supports.
-	select {
-	case <-f.recovered:
-	case <-ctx.Done():
-		return 0, errStarting
+	if _, err := f.awaitUsed(ctx, record.FormatVersioned); err != nil {
+		return 0, err
 	}
 	for format := uint64(newestFallbackFormat); format >= oldestFallbackFormat; format-- {
 		if f.allSupport(ctx, format) {
@@ -151,11 +169,14 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 //
 // Until the log uses the preceding format, record.FormatStamps, keepsAsGroup returns false without polling the
 // members. Such transactions are frequent, and polling would slow them down during a rolling upgrade.
-func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) bool {
-	if len(p.operations) < idempotency.MinGroup || f.used() < record.FormatStamps {
-		return false
+func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) (bool, error) {
+	if len(p.operations) < idempotency.MinGroup {
+		return false, nil
 	}
-	return f.allSupport(ctx, record.FormatGroups)
+	if used, err := f.awaitUsed(ctx, record.FormatGroups); err != nil || used < record.FormatStamps {
+		return false, err
+	}
+	return f.allSupport(ctx, record.FormatGroups), nil
 }
 
 // allSupport reports whether all members understand the given record format. If a recent poll timed out, it

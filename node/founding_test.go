@@ -4,42 +4,70 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// TestFormatWithoutFounder checks the format of a cluster's first write when no running node has been able to poll
-// one of the founders.
+// TestFormatWithoutFounder checks the formats of a cluster's first writes when no running node has been able to poll
+// one of the founders. The writes arrive before the first election.
 func TestFormatWithoutFounder(t *testing.T) {
 	t.Parallel()
+	n := foundWithoutFounder(t, false)
+	single := put("a", "1")
+	group := proposalOf(&single)
+	group.operations = slices.Repeat(group.operations, idempotency.MinGroup)
+	var writes sync.WaitGroup
 	for name, c := range map[string]struct {
-		outdated bool
-		want     uint64
+		write   *proposal
+		guarded bool
+		want    uint64
 	}{
-		"current":  {want: record.FormatVersioned},
-		"outdated": {outdated: true},
+		"an atomic batch":    {proposalOf(atomicBatch()), false, record.FormatVersioned},
+		"a write with rules": {proposalOf(&single), true, record.FormatVersioned},
+		"a group of puts":    {group, false, record.FormatGroups},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			configs := bootstrapWithoutLeader(t, c.outdated)
-			survivors := []*Node{openFounder(t, configs[1], Hooks{}), openFounder(t, configs[2], Hooks{})}
-			batch := &record.StateBatch{Atomic: true, Puts: []record.StatePut{put("a", "1"), put("b", "2")}}
-			write := &proposal{operations: []Operation{batch}, encoded: record.Encode(batch)}
-			for _, n := range survivors {
-				if format, err := n.formats.choose(timeout(t), write, false); err != nil || format != c.want {
-					t.Errorf("%s chooses format %d, %v, want %d", n.cfg.ID, format, err, c.want)
-				}
-				if _, err := n.State.Batch(timeout(t), *batch, nil); err != nil {
-					t.Errorf("%s: %v", n.cfg.ID, err)
-				}
+		writes.Go(func() {
+			if format, err := n.formats.choose(timeout(t), c.write, c.guarded); err != nil || format != c.want {
+				t.Errorf("%s gets format %d, %v, want %d", name, format, err, c.want)
 			}
 		})
 	}
+	writes.Wait()
+}
+
+// TestFormatWithoutOutdatedFounder checks that the log stays readable for an outdated founder that is down.
+func TestFormatWithoutOutdatedFounder(t *testing.T) {
+	t.Parallel()
+	n := foundWithoutFounder(t, true)
+	if _, err := n.State.Batch(timeout(t), *atomicBatch(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if used := n.formats.used(); used != 0 {
+		t.Errorf("the log has a record of format %d", used)
+	}
+}
+
+func atomicBatch() *record.StateBatch {
+	return &record.StateBatch{Atomic: true, Puts: []record.StatePut{put("a", "1"), put("b", "2")}}
+}
+
+func proposalOf(op Operation) *proposal {
+	return &proposal{operations: []Operation{op}, encoded: record.Encode(op)}
+}
+
+// foundWithoutFounder restarts all but the first node of bootstrapWithoutLeader, and returns one of them.
+func foundWithoutFounder(t *testing.T, outdated bool) *Node {
+	configs := bootstrapWithoutLeader(t, outdated)
+	openFounder(t, configs[1], Hooks{})
+	return openFounder(t, configs[2], Hooks{})
 }
 
 // bootstrapWithoutLeader lets three founders bootstrap, and stops them before they can elect a leader. If outdated

@@ -23,7 +23,8 @@ const (
 // stamper ensures that the last write is followed by a stamp. A stamp holds the leader's log index, its offset and
 // a running hash of its results, and every node compares these values with its own. Each log entry carries the
 // stamp for the previous entry, so an idle leader has to add a no-op entry after the last write. No-op entries also
-// turn stamps on and raise the log's record format, once all members have been upgraded.
+// start the time of a new store. Once all members have been upgraded, they turn stamps on and raise the log's
+// record format.
 type stamper struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
@@ -37,10 +38,11 @@ func (s *stamper) run(ctx context.Context) {
 	for task.Sleep(ctx, stampInterval) {
 		s.raiseFormat(ctx)
 		var index uint64
-		s.store.View(func(v *fsm.View) { index = v.Index })
+		var storeTime int64
+		s.store.View(func(v *fsm.View) { index, storeTime = v.Index, v.Time })
 		idle := index == previous
 		previous = index
-		if idle || s.formats.used() < record.FormatStamps {
+		if idle || storeTime == 0 || s.formats.used() < record.FormatStamps {
 			s.stamp(ctx, stampTimeout)
 		}
 	}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -255,7 +256,8 @@ func (r *Repository) Saved(ctx context.Context, limit int) ([]Saved, error) {
 	for i, e := range list {
 		saved[i] = Saved{Time: formatMillis(e.TimeMS), Offset: e.Offset, Bytes: e.Size(), Cluster: e.Cluster}
 		if ends[i] != nil {
-			saved[i].LogUntil = formatMillis(ends[i].TimeMS)
+			// The first entries of a new cluster have no time.
+			saved[i].LogUntil = formatMillis(cmp.Or(ends[i].TimeMS, e.TimeMS))
 		}
 	}
 	return saved, nil

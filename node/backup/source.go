@@ -45,7 +45,7 @@ func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
 	return func(f replication.BackupFile) int64 { return omitted(f.ID, f.Size, f.Sum) }
 }
 
-// format returns the value of archive.Info.Format. A log without stamps is assumed to belong to a new cluster, whose
+// format returns the value of archive.Info.Format. A log without stamps is assumed to belong to a cluster whose
 // leader is about to raise the format.
 func (s *Source) format() (format uint64) {
 	s.Store.View(func(v *fsm.View) { format = v.Format })
