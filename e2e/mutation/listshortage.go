@@ -1,0 +1,69 @@
+package main
+
+// shortageMutations are the bugs that concern nodes that are behind, or short of disk space or memory.
+var shortageMutations = []mutation{
+	{
+		name:   "never-stale",
+		breaks: "a response without Kiss-Stale is at most ten seconds old",
+		file:   "replication/stale.go",
+		old:    "age > r.cfg.StaleAfter {",
+		new:    "age == NeverUpToDate {",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 1 --seeds 2 --faults stale"}, says: "older than its Kiss-Stale",
+	},
+	{
+		name:   "no-deletes",
+		breaks: "a full disk takes what frees room",
+		file:   "node/reserve/reserve.go",
+		old:    "		return write.Freeing\n",
+		new:    "		return write.Growing\n",
+		by:     test("e2e", "TestLowDisk"), says: "delete through",
+	},
+	{
+		name:   "unsynced-install",
+		breaks: "a received snapshot is durable before the data that it replaces is removed",
+		file:   "replication/storage/snapshotsink.go",
+		old:    "err = k.file.Sync()\n",
+		new:    "\n",
+		by:     crashes("TestInstall"), says: "found its data damaged",
+	},
+	{
+		name:   "no-masks",
+		breaks: "a deleted key does not return from a file that a snapshot had no room to rewrite",
+		file:   "fsm/runupdate.go",
+		old:    "return markRun\n",
+		new:    "return keepRun\n",
+		by:     crashes("TestSnapshots"), says: "does not start|is wrong",
+	},
+	{
+		name:   "full-for-leaders",
+		breaks: "nodes on full disks serve reads after a restart",
+		file:   "replication/consensus/transport.go",
+		old:    "return !opens || size > maxOpeningBytes",
+		new:    "return !opens || size >= 0",
+		by:     test("e2e", "TestStartOnFullDisks"), says: "a read on n",
+	},
+	{
+		name:   "full-apply-queue",
+		breaks: "a follower that replays a long entry still votes and stores entries",
+		file:   "replication/consensus/transport.go",
+		old:    "t.limitCommit(entries)\n",
+		new:    "\n",
+		by:     test("replication", "TestReplayingFollowerDoesNotLead"), says: "on n3",
+	},
+	{
+		name:   "stuck-leader",
+		breaks: "a leader that cannot apply entries hands over",
+		file:   "replication/replica.go",
+		old:    "r.tasks.Go(r.handover.Run)\n",
+		new:    "\n",
+		by:     test("replication", "TestLeaderThatGetsStuckHandsOver"), says: "on n2",
+	},
+	{
+		name:   "no-memory-limit",
+		breaks: "no member's memory is filled",
+		file:   "node/host/memory.go",
+		old:    "	if !l.above(memoryFull) {\n",
+		new:    "	if !l.above(memoryFull) || l.room > 0 {\n",
+		by:     test("e2e", "TestLowMemory"), says: "the leader to refuse writes",
+	},
+}
