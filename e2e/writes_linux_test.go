@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"encoding/base64"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -93,14 +92,6 @@ func benchmarkDiskWrites(b *testing.B, kind string) {
 		// skip that.
 		p.Kill()
 	}
-}
-
-// randomText returns text that cannot be compressed by more than a quarter.
-func randomText(n int) string {
-	raw := make([]byte, n/4*3)
-	var seed [32]byte
-	_, _ = rand.NewChaCha8(seed).Read(raw) // never fails
-	return base64.StdEncoding.EncodeToString(raw)
 }
 
 // diskWriter writes data of one kind to a node.
