@@ -171,3 +171,28 @@ func TestLogWithoutVote(t *testing.T) {
 		}
 	}
 }
+
+// TestDamagedSnapshotHeader checks that Open reports damage, and not a snapshot of another program.
+func TestDamagedSnapshotHeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, nil)
+	n := c.nodes["n1"]
+	propose(t, n, "1")
+	must(t, n.Snapshots.Take(t.Context()))
+	c.stop("n1")
+	paths, err := filepath.Glob(filepath.Join(n.dir, "snapshots", "*", "data"))
+	must(t, err)
+	for _, path := range paths {
+		data, err := os.ReadFile(path)
+		must(t, err)
+		data[0] ^= 1
+		must(t, os.WriteFile(path, data, 0o600))
+	}
+	r, err := Open(testConfig("n1", freeAddr(t), n.dir, &tape{}, slog.New(slog.DiscardHandler)))
+	if err == nil {
+		must(t, r.Close(t.Context()))
+	}
+	if !errors.Is(err, storage.ErrDamaged) {
+		t.Fatalf("opened with %v", err)
+	}
+}

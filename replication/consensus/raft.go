@@ -158,7 +158,8 @@ func (r *Raft) Start() (err error) {
 	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
-		cause := cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())
+		// Damage can make a restore fail with any error, so the result of the checksums takes precedence.
+		cause := cmp.Or(store.SnapshotDamage(), r.cfg.Machine.RestoreError())
 		return fmt.Errorf("start raft: %w", errors.Join(err, cause))
 	}
 	r.started.Store(true)

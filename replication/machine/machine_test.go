@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -252,14 +253,7 @@ func TestEntryIsNotAppliedTwice(t *testing.T) {
 func TestSnapshotIndexMatchesContent(t *testing.T) {
 	m := New(&tape{}, Config{})
 	m.ApplyBatch([]*raft.Log{dataEntry(5, 1, []byte("a"))})
-	store, err := storage.Open(storage.Config{
-		Dir: t.TempDir(), LogBytes: 1 << 20, FreeSpace: func(string) (uint64, error) { return 1 << 40, nil },
-		Fatal: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
+	store := openStore(t, t.TempDir())
 	for index, ok := range map[uint64]bool{4: false, 5: true} {
 		frozen, err := m.Snapshot()
 		if err != nil {
@@ -274,4 +268,59 @@ func TestSnapshotIndexMatchesContent(t *testing.T) {
 		}
 		frozen.Release()
 	}
+}
+
+// TestDamagedHeaderIsNotRestored flips a bit in each byte of a snapshot's header. The state machine stops reading
+// before the end of the file, and so never reaches the checksum.
+func TestDamagedHeaderIsNotRestored(t *testing.T) {
+	m := New(&tape{}, Config{})
+	m.Apply(dataEntry(5, 1, []byte("a")))
+	dir := t.TempDir()
+	store := openStore(t, dir)
+	id, err := m.WriteSnapshot(store.Snapshots, &raft.SnapshotMeta{Version: 1, Index: 5, Term: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, "snapshots", id, "data")
+	intact, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	restore := func(data []byte) error {
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, content, err := store.Snapshots.Open(id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return New(&unreadTape{}, Config{}).Restore(content)
+	}
+	for i := range intact {
+		damaged := bytes.Clone(intact)
+		damaged[i] ^= 1
+		if err := restore(damaged); !errors.Is(err, storage.ErrDamaged) {
+			t.Errorf("with damage in byte %d, Restore returned %v", i, err)
+		}
+	}
+	if err := restore(intact); err != nil {
+		t.Error(err)
+	}
+}
+
+// unreadTape is a state machine that needs nothing from a snapshot.
+type unreadTape struct{ tape }
+
+func (*unreadTape) Restore(io.Reader) error { return nil }
+
+func openStore(t *testing.T, dir string) *storage.Store {
+	store, err := storage.Open(storage.Config{
+		Dir: dir, LogBytes: 1 << 20, FreeSpace: func(string) (uint64, error) { return 1 << 40, nil },
+		Fatal: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { store.Close() })
+	return store
 }

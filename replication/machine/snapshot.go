@@ -70,7 +70,14 @@ func (m *Machine) RestoreError() error { return m.restoreErr }
 
 func (m *Machine) restore(rc io.ReadCloser) error {
 	defer rc.Close()
-	h, err := readSnapshotHeader(rc)
+	content := storage.Unwrap(rc)
+	// The header has no checksum of its own, so verify the file that contains it.
+	if files, ok := content.(storage.Files); ok {
+		if err := files.VerifyFirst(); err != nil {
+			return err
+		}
+	}
+	h, err := readSnapshotHeader(content)
 	if err != nil {
 		return err
 	}
@@ -88,7 +95,7 @@ func (m *Machine) restore(rc io.ReadCloser) error {
 	if m.cfg.BeforeRestore != nil {
 		m.cfg.BeforeRestore()
 	}
-	if err := m.sm.Restore(storage.Unwrap(rc)); err != nil {
+	if err := m.sm.Restore(content); err != nil {
 		return err
 	}
 	if m.cluster != h.cluster {

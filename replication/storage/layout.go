@@ -116,6 +116,9 @@ type Files interface {
 	durable.Linker
 	// Size returns the total size of the files.
 	Size() int64
+	// VerifyFirst verifies the checksum of the first file, and must be called before the first read. Reading alone
+	// verifies a file only at its end, which a restore may never reach.
+	VerifyFirst() error
 }
 
 // Unwrap restores access to the Files methods of a snapshot reader, which raft hides by wrapping the reader. If r

@@ -26,6 +26,16 @@ type snapshotReader struct {
 	size  int64
 }
 
+// VerifyFirst implements Files.
+func (r *snapshotReader) VerifyFirst() error {
+	if len(r.files) == 0 {
+		return nil
+	}
+	first := &snapshotReader{dir: r.dir, files: r.files[:1], unpin: func() {}}
+	_, err := io.Copy(io.Discard, first)
+	return errors.Join(err, first.Close())
+}
+
 // Size implements Files.
 func (r *snapshotReader) Size() int64 { return r.size }
 
