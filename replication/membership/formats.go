@@ -32,10 +32,7 @@ func newFounderFormats(cfg *Config) *founderFormats {
 
 // report returns what this node tells its peers.
 func (f *founderFormats) report() formatReport {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	saved := f.cfg.Identity.State().FoundersFormat
-	return formatReport{Format: f.cfg.Format, FoundersFormat: max(saved, f.learned)}
+	return formatReport{Format: f.cfg.Format, FoundersFormat: f.lowest(f.cfg.founders())}
 }
 
 // note records the report of a peer, unless the cluster has been founded. sameList is true if the peer has the same
@@ -54,14 +51,14 @@ func (f *founderFormats) note(id string, r formatReport, sameList bool) {
 
 // lowest returns the lowest format of the given founders, or 0 if a founder's format is unknown.
 func (f *founderFormats) lowest(founders []peer.Member) uint64 {
-	own := f.report()
+	saved := f.cfg.Identity.State().FoundersFormat
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	lowest := own.Format
+	lowest := f.cfg.Format
 	for _, m := range founders {
 		format, heard := f.reported[m.ID]
 		if !heard {
-			format = own.FoundersFormat
+			format = max(saved, f.learned)
 		}
 		lowest = min(lowest, format)
 	}

@@ -14,8 +14,8 @@ func TestFounderFormats(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	formats := newFounderFormats(&Config{ID: "n1", Identity: stored, Settings: Settings{Format: 14}})
 	founders := []peer.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}
+	formats := newFounderFormats(&Config{ID: "n1", Identity: stored, Settings: Settings{Format: 14, Peers: founders}})
 	for _, step := range []struct {
 		name, from string
 		report     formatReport
@@ -28,7 +28,7 @@ func TestFounderFormats(t *testing.T) {
 		{"n3 was downgraded", "n3", formatReport{}, true, 0},
 	} {
 		formats.note(step.from, step.report, step.sameList)
-		if got := formats.lowest(founders); got != step.want {
+		if got := formats.report().FoundersFormat; got != step.want {
 			t.Errorf("%s: the lowest format is %d, want %d", step.name, got, step.want)
 		}
 	}
