@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,9 +157,8 @@ func (r *Raft) Start() (err error) {
 	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
-		// Damage can make a restore fail with any error, so the result of the checksums takes precedence.
-		cause := cmp.Or(store.SnapshotDamage(), r.cfg.Machine.RestoreError())
-		return fmt.Errorf("start raft: %w", errors.Join(err, cause))
+		// Damage can make a restore fail with any error, so always verify the checksums as well.
+		return fmt.Errorf("start raft: %w", errors.Join(err, r.cfg.Machine.RestoreError(), store.SnapshotDamage()))
 	}
 	r.started.Store(true)
 	loops := []func(){
