@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -196,12 +197,14 @@ func TestUsedUpBudget(t *testing.T) {
 	wantOK(t, "a small get", f.get("/v1/state/small"))
 	wantOK(t, "a health check", f.get("/readyz"))
 	release()
+	// Read all responses at once. Parallel subtests would wait for other tests, and be ended as stalled clients.
+	var readers sync.WaitGroup
 	for name, c := range waiting {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			wantOK(t, name, readAnswer(t, c))
+		readers.Go(func() {
+			t.Run(name, func(t *testing.T) { wantOK(t, name, readAnswer(t, c)) })
 		})
 	}
+	readers.Wait()
 }
 
 // TestRefusedUploadGetsResponse checks that a client which sends its whole body first learns why it was refused.
