@@ -53,11 +53,12 @@ func (r *recording) crashAtSteps(t *testing.T) {
 // checkRecovery starts the victim without its peers, so that it can recover only from its own disk.
 func (r *recording) checkRecovery(t *testing.T, at instant, dir string, rejoin bool) {
 	alone := r.setup
-	alone.heartbeat = 50 * time.Millisecond // A follower serves reads once it has missed the leader twice.
 	discarding := fileSize(filepath.Join(dir, "REBUILD")) > 0
 	free := int64(lowSpace)
 	if len(r.setup.others) == 0 {
 		free = routineSpace
+	} else {
+		alone.heartbeat = 50 * time.Millisecond // A follower serves reads once it has missed the leader twice.
 	}
 	m := alone.start(t, new(simnet.Network), victim, dir, free)
 	if old := m.glob("damaged-*"); len(old) > 0 {
