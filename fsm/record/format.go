@@ -256,3 +256,5 @@ const (
 	// number of patches to a chunk of the SQL database.
 	FormatKeptFiles = 13
 )
+
+// Format 13 also lets the first entry of a new cluster's log carry an Entry, which sets the format and has no time.
