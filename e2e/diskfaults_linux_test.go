@@ -199,35 +199,6 @@ func TestDiskIsFreedByLowerRetention(t *testing.T) {
 	c.phase("resume", c.awaitWrites)
 }
 
-// TestDiskSnapshotSavesReplay checks that a follower that has missed slow statements on little data copies a snapshot
-// instead of running them. It compares processor times, which depend little on the load of the machine.
-func TestDiskSnapshotSavesReplay(t *testing.T) {
-	c := newTmpfsCluster(t, 3, 2000)
-	c.start()
-	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS counts(n)"))
-	c.awaitEqual()
-	followers := c.Followers()
-	late, other := followers[0], followers[1]
-	c.kill(late)
-	slow := bulkSQL(`INSERT INTO counts WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000000)
-		SELECT count(*) FROM n`)
-	slow.header = http.Header{"Kiss-Statement-Timeout": {"60000"}}
-	c.phase("slow statements", func() {
-		for began := time.Now(); time.Since(began) < 25*time.Second; {
-			c.write(slow)
-		}
-		c.awaitEqual()
-	})
-	c.phase("follower back", func() {
-		c.launch(late)
-		c.awaitEqual()
-	})
-	if used, replay := late.cpuTime(), other.cpuTime(); used > replay/2 {
-		t.Errorf("%s seems to have run the statements: it used %s of processor time to catch up, and they took %s on %s",
-			late.ID, used, replay, other.ID)
-	}
-}
-
 // TestDiskFitsUpgrade checks that a node of release 0.5.0 whose keys take more than half of its disk still accepts
 // writes and takes backups after an upgrade. It also needs -release.
 func TestDiskFitsUpgrade(t *testing.T) {

@@ -10,7 +10,7 @@
 //	applyqueue.go  keeping a follower responsive while it is slow to apply entries
 //	transport.go   filtering and adjusting raft's messages
 //	install.go     receiving snapshots
-//	newcomer.go    sending a snapshot instead of the log to a member that is empty or far behind
+//	newcomer.go    sending a snapshot instead of the log to a member that is empty
 //	sendahead.go   sending an entry while the leader is still writing it
 //	followers.go   the replication progress of each follower
 //	catchup.go     the size of the messages to a member that is behind

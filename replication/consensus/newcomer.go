@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"errors"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -11,32 +10,11 @@ import (
 // log would repeat every write of the cluster's history. If one of those writes cannot be reproduced, the member
 // would halt, and would halt again after each rebuild.
 //
-// A member that has data gets a snapshot as well if that is much cheaper than the entries that it lacks, as after a few
-// SQL statements that ran for minutes.
+// A member that has data gets entries for as long as the log has them, however long they take to apply. It counts
+// towards a majority as soon as it has stored them, whereas a snapshot must first be copied and restored.
 
-// A snapshot is sent instead of entries whose replay takes longer than installTime, plus the time to copy the snapshot
-// at installRate. Both are generous, because a member serves no reads during an install, and its link may be slow.
-const (
-	installTime = 10 * time.Second
-	installRate = 20 << 20 // bytes per second
-)
-
-// skipCostlyEntries is called after each snapshot. It decides which entries are not worth sending any more.
-func (r *Raft) skipCostlyEntries() {
-	snapshots, err := r.cfg.Storage.Snapshots.List()
-	if err != nil || len(snapshots) == 0 {
-		return
-	}
-	limit := installTime + time.Duration(snapshots[0].Size/installRate)*time.Second
-	r.firstSent.Store(r.cfg.Machine.Costs.Exceeding(limit, snapshots[0].Index))
-}
-
-// hides reports whether a member that needs the entry at index gets a snapshot instead. Raft also needs the entry
-// before the first entry that it sends.
-func (r *Raft) hides(index uint64) bool {
-	costly := index < r.firstSent.Load() && index < r.FirstNeeded()
-	return (index == 1 || costly) && r.canSendSnapshot()
-}
+// hides reports whether a member that needs the entry at index gets a snapshot instead.
+func (r *Raft) hides(index uint64) bool { return index == 1 && r.canSendSnapshot() }
 
 // errSuperseded makes raft send the newest snapshot instead of the snapshot that it has chosen.
 var errSuperseded = errors.New("replication: a member without data gets a current snapshot instead")

@@ -84,7 +84,6 @@ type Raft struct {
 	commits   *commits
 	queue     *applyQueue
 	started   atomic.Bool
-	firstSent atomic.Uint64 // see skipCostlyEntries
 }
 
 // state is the part of raft that other packages read directly.

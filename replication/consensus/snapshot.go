@@ -29,7 +29,6 @@ func (r *Raft) Snapshot(ctx context.Context) error {
 	for {
 		err := r.core.await(ctx, take)
 		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			r.skipCostlyEntries()
 			return nil
 		}
 		if !snapshotDeferred(err) || time.Now().After(deadline) {

@@ -85,7 +85,6 @@ type Machine struct {
 	Applied  Watermark
 	Sessions session.Table
 	Backlog  Backlog
-	Costs    ReplayCosts
 
 	sm         StateMachine
 	cfg        Config
@@ -161,7 +160,6 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 			response, err := m.apply(l)
 			took := max(time.Since(began), m.backgroundTime())
 			m.Backlog.add(len(l.Data), len(response.Results), took)
-			m.Costs.add(l.Index, took)
 			if err != nil {
 				m.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
 			}
