@@ -1,13 +1,17 @@
 package replication
 
 import (
+	"errors"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // TestNewVoterIsElected promotes a node while another voter is cut off, and then takes the leader away.
@@ -65,6 +69,60 @@ func TestVoteOutlivesRestart(t *testing.T) {
 	}
 	if answer.Granted {
 		t.Errorf("%s has voted twice in term %d", voter.id, term)
+	}
+}
+
+// TestHalfStoredVoteIsNotGranted crashes a node between the two writes of a vote. The candidate of its previous
+// vote then asks in the same term, with a log that lacks committed entries.
+func TestHalfStoredVoteIsNotGranted(t *testing.T) {
+	t.Parallel()
+	var stalling atomic.Bool
+	stalled := make(chan struct{}, 2)
+	c := startCluster(t, 2, func(cfg *Config) {
+		longTimeout(cfg)
+		cfg.Failpoint = beforeAppend(func() {
+			if stalling.Load() && cfg.ID == "n1" {
+				stalled <- struct{}{}
+				<-t.Context().Done()
+			}
+		})
+	})
+	must(t, c.leader().Members.Appoint(t.Context(), "n1"))
+	propose(t, c.leader(), "1")
+	leader, voter := c.leader(), c.follower()
+	term := leader.Status().Term + 100
+	restart := func(hook failpoint.Hook) {
+		c.crash(voter.id)
+		c.start(voter.id, func(cfg *Config) { cfg.Failpoint = hook })
+		testenv.Eventually(t, "the voter is confirmed", voter.Self.Confirmed)
+	}
+	granted := func(candidate string, term, lastLogTerm uint64) bool {
+		ask := raft.RequestVoteRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(candidate + "=elsewhere")},
+			Term:      term, LastLogIndex: 1, LastLogTerm: lastLogTerm, LeadershipTransfer: true,
+		}
+		var answer raft.RequestVoteResponse
+		must(t, leader.rawTransport(t).RequestVote(raft.ServerID(voter.id), raft.ServerAddress(voter.addr), &ask, &answer))
+		return answer.Granted
+	}
+	// A leader whose main loop is blocked still confirms the voter and claims to lead, so no election interferes.
+	stalling.Store(true)
+	go func() { _, _ = leader.Propose(t.Context(), []byte("2")) }()
+	<-stalled
+
+	var writes atomic.Int32
+	restart(func(p failpoint.Point) error {
+		if strings.HasPrefix(p.Key, "LastVote") && writes.Add(1) >= 4 {
+			return errors.New("the node crashes in the second write of its second vote")
+		}
+		return nil
+	})
+	if !granted("first", term, term) || granted("second", term+1, term) {
+		t.Fatal("exactly the first vote should have been stored")
+	}
+	restart(nil)
+	if granted("first", term+1, 1) {
+		t.Error("a candidate with an older log has received a vote")
 	}
 }
 

@@ -117,19 +117,3 @@ func (r *Raft) injectSoon(command any) {
 
 // anonymous returns an RPC header that has the protocol version, but neither the id nor the address of a sender.
 func anonymous() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }
-
-// voteGate wraps raft's stable store and refuses to store a vote until Config.Confirmed allows this node to
-// take part in elections. Filtering messages in the transport is not enough, because a sole voter elects
-// itself without sending any.
-type voteGate struct {
-	raft.StableStore
-	confirmed func() bool
-}
-
-// SetUint64 implements raft.StableStore.
-func (g voteGate) SetUint64(key []byte, val uint64) error {
-	if string(key) == "LastVoteTerm" && !g.confirmed() {
-		return ErrNotConfirmed
-	}
-	return g.StableStore.SetUint64(key, val)
-}

@@ -5,7 +5,8 @@
 //	snapshot.go    taking snapshots
 //	leadership.go  tracking the leader, and committing the first entry of a term
 //	roster.go      the configuration, and where its members are reached
-//	campaign.go    starting elections early, passing on a log, and keeping unconfirmed nodes from voting
+//	campaign.go    starting elections early, and passing on a log
+//	vote.go        storing votes
 //	commit.go      propagating the commit index sooner than raft would
 //	applyqueue.go  keeping a follower responsive while it is slow to apply entries
 //	transport.go   filtering and adjusting raft's messages
@@ -54,8 +55,9 @@
 //     never complete after a shutdown (core.await).
 //  12. The term is stored under the key "CurrentTerm" (replay.Found). Log lines (logger.go) and the errors
 //     of snapshots (snapshotDeferred, explainNoRoom; TestSnapshotDuringChangeOfMembers) are recognized by their texts.
-//  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and keeps running if that write
-//     fails (voteGate; TestUnconfirmedSoleVoterIsNotElected).
+//  13. A vote counts only after "CurrentTerm", "LastVoteTerm" and "LastVoteCand" were stored, in this order. A
+//     candidate keeps running if it cannot store its own vote (vote.go; TestUnconfirmedSoleVoterIsNotElected,
+//     TestHalfStoredVoteIsNotGranted).
 //  14. The network transport calls SetDeadline once before each request, and reads the reply on the same
 //     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
 //  15. A leader that has a snapshot reads the entries before it only in order to send them, and sends the snapshot if

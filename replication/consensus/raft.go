@@ -154,7 +154,7 @@ func (r *Raft) Start() (err error) {
 	c.NoLegacyTelemetry = true
 	log := raftLog{store.Log, r.sendAhead, r.hides, r.FirstNeeded}
 	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
-	stable := voteGate{store.Stable, r.cfg.Confirmed}
+	stable := &voteStore{StableStore: store.Stable, confirmed: r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
 		// Damage can make a restore fail with any error, so always verify the checksums as well.
 		return fmt.Errorf("start raft: %w", errors.Join(err, r.cfg.Machine.RestoreError(), store.SnapshotDamage()))
