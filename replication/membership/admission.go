@@ -93,7 +93,8 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 	switch {
 	case req.Fresh && voter:
 		return false, a.suspend(ctx, m.ID)
-	case !ok || moved && !voter:
+	case !ok || !voter && (moved || req.Fresh):
+		// The demotion of a fresh node may still be uncommitted. Raft commits this change only after that demotion.
 		return false, roster.AddNonvoter(ctx, m)
 	case voter && moved:
 		return false, roster.AddVoter(ctx, m)
@@ -101,9 +102,9 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 		return true, a.demote(ctx, m.ID)
 	case voter:
 		return true, nil
-	case !req.Voter && !req.Fresh:
+	case !req.Voter:
 		return true, a.withdraw(m.ID)
-	case !a.caughtUp(m.ID, req.Applied) || req.Fresh || a.cfg.Identity.State().Restored:
+	case !a.caughtUp(m.ID, req.Applied) || a.cfg.Identity.State().Restored:
 		// Do not promote the node yet. While a restored cluster is still waiting for its peers, a new voter
 		// could become the leader and accept writes too early.
 		return false, nil

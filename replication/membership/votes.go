@@ -17,7 +17,13 @@ import (
 
 // suspend demotes the member with the given id because it has lost data. The reason is stored before the demotion,
 // because the leader promotes a member again by itself only if it finds that reason.
+//
+// It fails if the remaining voters have no quorum. The demotion could then never commit, but this node would use it
+// anyway, and would not count the member's vote even if the member came back with its data.
 func (a *Admin) suspend(ctx context.Context, id string) error {
+	if err := a.releaseVoter(ctx, id); err != nil {
+		return err
+	}
 	a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", id)
 	if err := a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex() + 1, Vote: identity.Suspended}); err != nil {
 		return err

@@ -1,0 +1,44 @@
+package replication
+
+import (
+	"testing"
+	"time"
+)
+
+// resumeLimit is the time within which a majority must take writes.
+const resumeLimit = 10 * time.Second
+
+// expectWrites checks that each of the given nodes commits a write within resumeLimit from now.
+func (c *testCluster) expectWrites(ids ...string) {
+	c.t.Helper()
+	began := time.Now()
+	for _, id := range ids {
+		c.writeEntries(id, 1)
+	}
+	if took := time.Since(began); took > resumeLimit {
+		c.t.Errorf("writes resumed after %v, want at most %v", took, resumeLimit)
+	}
+}
+
+// TestNeededVoterIsNotDemoted starts a voter without its volume while another voter is dead, before the leader's
+// lease has ended. Mounting the volume again must end the outage.
+func TestNeededVoterIsNotDemoted(t *testing.T) {
+	simulateBrakes(t, nil, func(t *testing.T, c *testCluster, _ *brakes) {
+		c.crash("n2")
+		c.writeEntries("n1", 1)
+		n3 := c.nodes["n3"]
+		volume := n3.dir
+		c.crash("n3")
+		n3.dir = t.TempDir()
+		c.start("n3", nil)
+		time.Sleep(time.Minute)
+		if s := n3.Status(); s.LastIndex > 0 || s.Confirmed {
+			t.Errorf("the wiped voter takes part: %+v", s)
+		}
+		c.crash("n3")
+		n3.dir = volume
+		c.start("n3", nil)
+		c.expectWrites("n1", "n3")
+		c.sameTapes(3)
+	})
+}
