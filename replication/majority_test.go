@@ -1,8 +1,12 @@
 package replication
 
 import (
+	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // resumeLimit is the time within which a majority must take writes.
@@ -40,5 +44,30 @@ func TestNeededVoterIsNotDemoted(t *testing.T) {
 		c.start("n3", nil)
 		c.expectWrites("n1", "n3")
 		c.sameTapes(3)
+	})
+}
+
+// TestStalledLeaderRepeatsHandover loses the vote request of the first successor of a leader whose disk has stalled.
+func TestStalledLeaderRepeatsHandover(t *testing.T) {
+	var stalled atomic.Bool
+	var firstRequest atomic.Pointer[time.Time]
+	tune := func(cfg *Config) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			for p.Name == failpoint.BeforeAppend && cfg.ID == "n1" && stalled.Load() {
+				time.Sleep(10 * time.Millisecond)
+			}
+			if p.Name == failpoint.VoteRequested && stalled.Load() {
+				firstRequest.CompareAndSwap(nil, new(time.Now()))
+			}
+			if at := firstRequest.Load(); p.Name == failpoint.BeforeReceive && at != nil && at.Equal(time.Now()) {
+				return errors.New("the message is lost")
+			}
+			return nil
+		}
+	}
+	simulateBrakes(t, tune, func(_ *testing.T, c *testCluster, _ *brakes) {
+		stalled.Store(true)
+		defer stalled.Store(false)
+		c.expectWrites("n2", "n3")
 	})
 }

@@ -15,6 +15,9 @@ type Report struct {
 	Misses   []string // the ids of the members that this member cannot reach
 }
 
+// votes reports whether the member counts towards a quorum.
+func (r Report) votes() bool { return r.Voter && r.Confirmed }
+
 // Flaw is a reason not to make a voter the leader. Greater values are worse.
 type Flaw int
 
@@ -48,11 +51,10 @@ type Succession struct {
 // by priority, then by distance. A stalled voter is never among them. The result is empty if the leader has been
 // replaced without noticing, or if the leader and the voters that it reaches do not form a quorum.
 func (s Succession) Successors(c Choice) []Report {
-	replaced := func(r Report) bool { return r.Leads || r.Voter && r.Confirmed && r.Term > s.Term }
-	if slices.ContainsFunc(s.Reports, replaced) {
+	if s.replaced() {
 		return nil
 	}
-	voters := slices.DeleteFunc(slices.Clone(s.Reports), func(r Report) bool { return !r.Voter || !r.Confirmed })
+	voters := slices.DeleteFunc(slices.Clone(s.Reports), func(r Report) bool { return !r.votes() })
 	if len(voters)+1 < Majority(s.Voters) {
 		return nil
 	}
@@ -70,6 +72,13 @@ func (s Succession) Successors(c Choice) []Report {
 		)
 	})
 	return eligible
+}
+
+// replaced reports whether a later term has a leader. A later term alone may stem from an election that has failed.
+func (s Succession) replaced() bool {
+	return slices.ContainsFunc(s.Reports, func(r Report) bool {
+		return r.Term > s.Term && (r.Leads || r.votes() && !r.Leaderless)
+	})
 }
 
 // flaw returns the worst flaw of voter.
