@@ -1,11 +1,14 @@
 package replication
 
 import (
+	"context"
 	"errors"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -70,4 +73,41 @@ func TestStalledLeaderRepeatsHandover(t *testing.T) {
 		defer stalled.Store(false)
 		c.expectWrites("n2", "n3")
 	})
+}
+
+// TestDeafLeaderHandsOver lets the leader accept no connections, while the connections that it opens work.
+func TestDeafLeaderHandsOver(t *testing.T) {
+	for _, roundTrip := range []time.Duration{0, 150 * time.Millisecond} {
+		t.Run(roundTrip.String(), func(t *testing.T) {
+			var deaf atomic.Pointer[string] // the address at which connection attempts are lost
+			tune := func(cfg *Config) {
+				slowLinks(1000, roundTrip)(cfg)
+				dial := cfg.Network.Dial
+				cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+					if lost := deaf.Load(); lost != nil && *lost == address {
+						<-ctx.Done()
+						return nil, ctx.Err()
+					}
+					return dial(ctx, network, address)
+				}
+			}
+			simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
+				n1 := c.nodes["n1"]
+				// The leader's own writes keep the followers from finding it silent.
+				go func() {
+					for task.Sleep(t.Context(), 10*time.Millisecond) && n1.Status().Leads {
+						_, _ = n1.Propose(t.Context(), []byte("own"))
+					}
+				}()
+				deaf.Store(&n1.addr)
+				n1.port.DisconnectCallers()
+				c.expectWrites("n2", "n3")
+				term := c.nodes["n2"].Status().Term
+				time.Sleep(time.Minute)
+				if n := c.elections(term); n != 0 {
+					t.Errorf("%d further elections", n)
+				}
+			})
+		})
+	}
 }

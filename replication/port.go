@@ -35,7 +35,7 @@ func (r *Replica) serve() {
 		peer.MethodForwardTraced:    r.membersOnly(r.writer.ServeForwardTraced),
 		peer.MethodForwardUndecided: r.membersOnly(r.writer.ServeForwardUndecided),
 		peer.MethodReadIndex:        r.membersOnly(r.index.ServeIndex),
-		peer.MethodTerm:             r.membersOnly(r.index.ServeTerm),
+		peer.MethodTerm:             r.membersOnly(r.serveTerm),
 		peer.MethodAdmin:            r.membersOnly(peer.ServeJSON(r.Members.ServeAdmin)),
 		peer.MethodInfo:             r.membersOnly(peer.ServeJSON(r.Members.ServeInfo)),
 		peer.MethodLeaderView:       r.membersOnly(peer.ServeJSON(r.monitor.ServeView)),
@@ -59,6 +59,12 @@ func (r *Replica) serve() {
 		})
 	}
 	r.port.Serve()
+}
+
+// serveTerm serves peer.MethodTerm, which followers also use to ping their leader.
+func (r *Replica) serveTerm(ctx context.Context, from string, req []byte) ([]byte, error) {
+	r.handover.Pinged(from)
+	return r.index.ServeTerm(ctx, from, req)
 }
 
 // membersOnly wraps h so that it refuses calls from nodes that are not members. A halted node does not

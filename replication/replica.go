@@ -139,6 +139,7 @@ func (r *Replica) takePart() error {
 	r.Snapshots.Start()
 	r.tasks.Go(r.monitor.Run)
 	r.tasks.Go(r.handover.Run)
+	r.tasks.Go(r.handover.WatchCallers)
 	r.tasks.Go(r.index.Run)
 	r.tasks.Go(func() { r.survivor.Run(r.tasks) })
 	r.tasks.Go(r.writer.Run)

@@ -15,6 +15,7 @@ import (
 func TestScripts(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, []string) string{
 		"stand.txt": stand, "handover.txt": handOver, "backoff.txt": backoff, "silence.txt": silence,
+		"cutoff.txt": cutOff,
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join("testdata", name))
@@ -81,6 +82,9 @@ func viewOf(t *testing.T, line string) (v Report, up bool) {
 		case "misses":
 			i++
 			v.Misses = append(v.Misses, words[i])
+		case "reaches":
+			i++
+			v.Backers = append(v.Backers, words[i])
 		case "unfit":
 			v.Unfit = true
 		case "non-voter":
@@ -136,6 +140,15 @@ func handOver(t *testing.T, lines []string) string {
 		choice.Accept = map[string]Flaw{"nothing": Flawless, "unfit": Unfit, "cuts": CutsOff}[flaw]
 		lines = lines[:len(lines)-1]
 	}
+	return idsOf(successionOf(t, lines).Successors(choice))
+}
+
+// cutOff is like handOver, for a case of cutoff.txt.
+func cutOff(t *testing.T, lines []string) string {
+	return idsOf(successionOf(t, lines).BetterConnected())
+}
+
+func successionOf(t *testing.T, lines []string) Succession {
 	leader, _ := viewOf(t, lines[0])
 	s := Succession{Leader: leader.ID, Term: leader.Term, Voters: len(lines), Applied: leader.Applied}
 	for _, line := range lines[1:] {
@@ -147,8 +160,12 @@ func handOver(t *testing.T, lines []string) string {
 			s.Voters--
 		}
 	}
+	return s
+}
+
+func idsOf(successors []Report) string {
 	names := []string{}
-	for _, v := range s.Successors(choice) {
+	for _, v := range successors {
 		names = append(names, v.ID)
 	}
 	if len(names) == 0 {

@@ -2,6 +2,7 @@ package election
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -13,10 +14,16 @@ type Report struct {
 	Priority int
 	Unfit    bool     // whether the member should avoid the leadership, for example because its disk is low
 	Misses   []string // the ids of the members that this member cannot reach
+	Backers  []string // the ids of the voters that this member reaches, and that may vote
 }
 
 // votes reports whether the member counts towards a quorum.
 func (r Report) votes() bool { return r.Voter && r.Confirmed }
+
+// unlinked reports whether either of two members cannot reach the other.
+func (r Report) unlinked(other Report) bool {
+	return slices.Contains(r.Misses, other.ID) || slices.Contains(other.Misses, r.ID)
+}
 
 // Flaw is a reason not to make a voter the leader. Greater values are worse.
 type Flaw int
@@ -58,10 +65,52 @@ func (s Succession) Successors(c Choice) []Report {
 	if len(voters)+1 < Majority(s.Voters) {
 		return nil
 	}
-	eligible := slices.DeleteFunc(voters, func(r Report) bool {
+	return s.rank(slices.DeleteFunc(voters, func(r Report) bool {
 		wanted := len(c.Among) == 0 || slices.Contains(c.Among, r.ID)
 		return !wanted || r.Stalled || s.flaw(r) > c.Accept
-	})
+	}))
+}
+
+// MinCutOff is the number of voters that must be cut off from a leader before it hands over. The trouble of a single
+// voter is no reason for an election.
+const MinCutOff = 2
+
+// BetterConnected returns the voters that should lead instead of a leader to which other voters cannot send their
+// writes, best first. Such a successor is linked to a majority, which includes at least MinCutOff voters that are cut
+// off from the leader. It is also linked to more voters than the leader is, so the leadership cannot move in a circle.
+func (s Succession) BetterConnected() []Report {
+	if s.replaced() {
+		return nil
+	}
+	served := s.linkedTo(Report{View: View{ID: s.Leader}})
+	var better []Report
+	for _, r := range s.Reports {
+		linked := s.linkedTo(r)
+		gained := slices.DeleteFunc(slices.Clone(linked), func(id string) bool { return slices.Contains(served, id) })
+		helps := len(linked) >= Majority(s.Voters) && len(linked) > len(served) && len(gained) >= MinCutOff
+		if helps && r.votes() && !r.Stalled {
+			better = append(better, r)
+		}
+	}
+	return s.rank(better)
+}
+
+// linkedTo returns the ids of the voters that voter could serve as their leader, including itself.
+func (s Succession) linkedTo(voter Report) []string {
+	linked := map[string]bool{}
+	for _, id := range voter.Backers { // Nothing else is known about the voters that the leader does not reach.
+		linked[id] = true
+	}
+	linked[s.Leader] = !slices.Contains(voter.Misses, s.Leader)
+	for _, other := range s.Reports {
+		linked[other.ID] = other.votes() && !voter.unlinked(other)
+	}
+	maps.DeleteFunc(linked, func(_ string, ok bool) bool { return !ok })
+	return slices.Collect(maps.Keys(linked))
+}
+
+// rank sorts eligible successors, best first, and returns them.
+func (s Succession) rank(eligible []Report) []Report {
 	slices.SortFunc(eligible, func(a, b Report) int {
 		return cmp.Or(
 			cmp.Compare(s.flaw(a), s.flaw(b)),
@@ -83,14 +132,10 @@ func (s Succession) replaced() bool {
 
 // flaw returns the worst flaw of voter.
 func (s Succession) flaw(voter Report) Flaw {
-	// Either end may report a broken link, because version 0.5 reports none.
-	unlinked := func(other Report) bool {
-		return slices.Contains(voter.Misses, other.ID) || slices.Contains(other.Misses, voter.ID)
-	}
 	switch {
 	case voter.Applied < s.Applied:
 		return Lags
-	case slices.Contains(voter.Misses, s.Leader) || slices.ContainsFunc(s.Reports, unlinked):
+	case slices.Contains(voter.Misses, s.Leader) || slices.ContainsFunc(s.Reports, voter.unlinked):
 		return CutsOff
 	case voter.Unfit:
 		return Unfit

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,10 +29,13 @@ const (
 // Handover transfers this node's leadership to another voter, so that no failover is needed. Raft would
 // pick the node with the longest log even if that node is down, so Handover first asks the members which of
 // them could lead (inquiry.go). It is safe for concurrent use.
-type Handover struct{ cfg *Config }
+type Handover struct {
+	cfg     *Config
+	callers sync.Map // the set of the ids of the members that have pinged this node since WatchCallers last looked
+}
 
 // NewHandover returns a Handover.
-func NewHandover(cfg *Config) *Handover { return &Handover{cfg} }
+func NewHandover(cfg *Config) *Handover { return &Handover{cfg: cfg} }
 
 // To transfers the leadership to the best successor that choice allows. It returns the id of the last voter that it
 // has asked to take over, or "" if no voter was eligible. After an error this node is still the leader.

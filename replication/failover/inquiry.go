@@ -37,6 +37,8 @@ type LinkQuery struct {
 // Links is the reply to a LinkQuery.
 type Links struct {
 	Misses []string `json:"misses"` // the ids of the members that did not answer
+	// Backers holds the ids of the voters that have answered, and that may vote. Version 0.6 does not send it.
+	Backers []string `json:"backers,omitempty"`
 }
 
 // inquire asks all other members whether they could lead. It gives the voters a moment to apply the entry at index
@@ -76,12 +78,12 @@ func (h *Handover) report(ctx context.Context, s raft.Server, applied uint64, wi
 	direct, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 
-	var misses []string
+	var links Links
 	var progress Progress
 	var wg sync.WaitGroup
 	waiting, stopWaiting := context.WithCancel(direct)
 	defer stopWaiting()
-	wg.Go(func() { misses = h.missedBy(ctx, member, within) })
+	wg.Go(func() { links = h.linksOf(ctx, member, within) })
 	wg.Go(func() { progress = h.awaitProgress(waiting, member, applied) })
 	view, err := peer.CallJSON[election.View](direct, h.cfg.Port, member, peer.MethodLeaderView, Query{})
 	voter := s.Suffrage == raft.Voter
@@ -92,7 +94,7 @@ func (h *Handover) report(ctx context.Context, s raft.Server, applied uint64, wi
 	}
 	wg.Wait()
 	return election.Report{
-		View: view, Voter: voter, Misses: misses,
+		View: view, Voter: voter, Misses: links.Misses, Backers: links.Backers,
 		Applied: progress.Applied, Priority: progress.Priority, Unfit: progress.Unfit,
 	}
 }
@@ -112,13 +114,13 @@ func (h *Handover) awaitProgress(ctx context.Context, member peer.Member, applie
 	}
 }
 
-// missedBy returns the ids of the members that member cannot reach. If member does not answer, that is this node.
-func (h *Handover) missedBy(ctx context.Context, member peer.Member, within time.Duration) []string {
+// linksOf asks member which other members it can reach. If member does not answer, it counts as missing this node.
+func (h *Handover) linksOf(ctx context.Context, member peer.Member, within time.Duration) Links {
 	links, err := peer.CallJSON[Links](ctx, h.cfg.Port, member, peer.MethodLinks, LinkQuery{Within: within})
 	if err != nil && !fault.Is(err, fault.NotEnabled) { // Version 0.5 does not know the method.
-		return []string{h.cfg.ID}
+		return Links{Misses: []string{h.cfg.ID}}
 	}
-	return links.Misses
+	return links
 }
 
 // ServeLinks serves peer.MethodLinks.
@@ -126,15 +128,20 @@ func (h *Handover) ServeLinks(ctx context.Context, _ string, q LinkQuery) (Links
 	ctx, cancel := context.WithTimeout(ctx, q.Within)
 	defer cancel()
 	others := h.others()
-	misses := make([]string, len(others))
+	errs := make([]error, len(others))
 	var wg sync.WaitGroup
 	for i, s := range others {
-		wg.Go(func() {
-			if !h.cfg.answers(ctx, h.cfg.Roster.Member(s)) {
-				misses[i] = string(s.ID)
-			}
-		})
+		wg.Go(func() { errs[i] = h.cfg.ping(ctx, h.cfg.Roster.Member(s)) })
 	}
 	wg.Wait()
-	return Links{Misses: slices.DeleteFunc(misses, func(id string) bool { return id == "" })}, nil
+	var links Links
+	for i, s := range others {
+		switch {
+		case !isAnswer(errs[i]):
+			links.Misses = append(links.Misses, string(s.ID))
+		case errs[i] == nil && s.Suffrage == raft.Voter:
+			links.Backers = append(links.Backers, string(s.ID))
+		}
+	}
+	return links, nil
 }

@@ -1,5 +1,5 @@
 // Package failover replaces a leader that has failed (monitor.go, survey.go), or that wants to give up its
-// leadership or cannot apply entries (handover.go, inquiry.go).
+// leadership, cannot apply entries (handover.go, inquiry.go) or cannot be called (callers.go).
 //
 // An election stops all writers for a moment, so a brief disk stall should not cause an election. Raft's own
 // timeouts are therefore long, and each node instead looks for one of these signs that there is no leader:
@@ -166,13 +166,23 @@ func (m *Monitor) ping(leader peer.Member) bool {
 	defer cancel()
 	ctx, stop := m.cfg.Leadership.While(ctx, leader)
 	defer stop()
-	return m.cfg.answers(ctx, leader)
+	return isAnswer(m.cfg.ping(ctx, leader))
 }
 
-// answers reports whether member answers a call whose handler does not access the disk. An error reply counts as an
-// answer.
-func (c *Config) answers(ctx context.Context, member peer.Member) bool {
+// ping makes a call to member whose handler does not access the disk. A member that may not vote replies with an
+// error. The leader is called only if the connection for forwarded writes is open too.
+func (c *Config) ping(ctx context.Context, member peer.Member) error {
+	if leader, _ := c.Leadership.Leader(); leader.ID == member.ID {
+		if err := c.Port.Connect(ctx, member.Address, member.ID, peer.Bulk); err != nil {
+			return err
+		}
+	}
 	_, err := c.Port.Call(ctx, member.Address, member.ID, peer.Control, peer.MethodTerm, nil)
+	return err
+}
+
+// isAnswer reports whether the result of a call has come from the peer.
+func isAnswer(err error) bool {
 	var refused *fault.Error
 	return err == nil || errors.As(err, &refused)
 }
