@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
@@ -110,4 +111,35 @@ func TestDeafLeaderHandsOver(t *testing.T) {
 			})
 		})
 	}
+}
+
+// withFreeSpace gives each node a disk that always has the given free space.
+func withFreeSpace(bytes uint64) func(*Config) {
+	return func(cfg *Config) { cfg.Disk.Space = space.New(func() uint64 { return bytes }) }
+}
+
+// TestBacklogIsAppliedWithoutPauses checks that a follower whose disk has room for only a few entries at a time does
+// not wait for the messages of an idle leader. Applying takes no simulated time.
+func TestBacklogIsAppliedWithoutPauses(t *testing.T) {
+	simulateBrakes(t, withFreeSpace(400<<20), func(_ *testing.T, c *testCluster, _ *brakes) {
+		c.crash("n3")
+		c.writeEntries("n1", 1000)
+		c.catchUp("n3", time.Second)
+	})
+}
+
+// TestBacklogDoesNotHideSilentLeader freezes the leader while a follower works off its backlog.
+func TestBacklogDoesNotHideSilentLeader(t *testing.T) {
+	simulateBrakes(t, withFreeSpace(100<<20), func(_ *testing.T, c *testCluster, b *brakes) {
+		b.delays.Store("n3", 10*time.Millisecond)
+		c.writeEntries("n1", 1000)
+		time.Sleep(2 * time.Second)
+		c.nodes["n1"].host.Pause(true)
+		defer c.nodes["n1"].host.Pause(false)
+		began := time.Now()
+		c.writeEntries("n2", 1)
+		if took := time.Since(began); took > 2*time.Second {
+			c.t.Errorf("writes resumed after %v", took)
+		}
+	})
 }

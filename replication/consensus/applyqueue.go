@@ -1,11 +1,13 @@
 package consensus
 
 import (
+	"context"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/machine"
 )
 
@@ -13,7 +15,7 @@ import (
 // index adds one batch for every ReadEntries entries or part thereof. If the queue is full, raft's main loop blocks,
 // and the node neither stores entries nor votes. A follower that replays a long statement would then stop a cluster
 // that needs it for a majority. So a follower tells raft only of as many committed entries as fit into the queue.
-// The leader repeats its commit index with every message, and after Timeouts.CommitRepeat at the latest.
+// It releases the other entries as the queue empties.
 
 // These limits allow 32 small batches, 80 full batches and 10 remainders.
 const (
@@ -37,6 +39,9 @@ type applyQueue struct {
 	appliedBefore uint64 // the last entry that is known to have been applied before this node started
 
 	announced atomic.Uint64 // the highest commit index that a leader has sent
+
+	backlog    atomic.Pointer[raft.AppendEntriesRequest] // the last argument of noteBacklog
+	hasBacklog task.Signal
 }
 
 // limitCommit lowers the commit index in args to what fits into the queue and onto the disk.
@@ -60,6 +65,37 @@ func (q *applyQueue) limitCommit(args *raft.AppendEntriesRequest) {
 	}
 	if limit < args.LeaderCommitIndex && !q.logFull() {
 		args.LeaderCommitIndex = limit
+	}
+}
+
+// noteBacklog records that the commit index of a leader's message was lowered. repeat is an empty message
+// with the original index.
+func (q *applyQueue) noteBacklog(repeat *raft.AppendEntriesRequest) {
+	q.backlog.Store(repeat)
+	q.hasBacklog.Notify()
+}
+
+// repetition returns an empty message that follows args, and has the same commit index.
+func repetition(args raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	if n := len(args.Entries); n > 0 {
+		args.PrevLogEntry, args.PrevLogTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
+	}
+	args.Entries = nil
+	return &args
+}
+
+// releaseBacklog repeats the leader's commit index to raft whenever the queue is empty, because an idle leader does so
+// only after Timeouts.CommitRepeat. It returns once raft accepts no further entries.
+func (r *Raft) releaseBacklog(ctx context.Context) {
+	for committed := r.CommitIndex(); r.cfg.Machine.Applied.Wait(ctx, committed) == nil; committed = r.CommitIndex() {
+		repeat := *r.queue.backlog.Load()
+		if repeat.LeaderCommitIndex <= committed {
+			return
+		}
+		r.transport.call(ctx, &repeat, nil)
+		if r.CommitIndex() == committed {
+			return
+		}
 	}
 }
 

@@ -92,7 +92,6 @@ type state interface {
 	CurrentTerm() uint64
 	LastIndex() uint64
 	CommitIndex() uint64
-	LastContact() time.Time
 }
 
 // New prepares a Raft, so that the other parts of a replica can be wired to it before it starts.
@@ -107,7 +106,7 @@ func New(cfg Config) *Raft {
 	appliedBefore, _ := cfg.Storage.Applied.Position()
 	r.queue = &applyQueue{
 		machine: cfg.Machine, committed: r.CommitIndex, space: cfg.Space, appliedBefore: appliedBefore,
-		logFull: func() bool { return cfg.Storage.LogBytes() > cfg.LogBytes },
+		logFull: func() bool { return cfg.Storage.LogBytes() > cfg.LogBytes }, hasBacklog: task.NewSignal(),
 	}
 	r.transport = &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -125,7 +124,7 @@ func New(cfg Config) *Raft {
 		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
 		endCandidacy: r.endCandidacy, read: r.readEntry, prepareSnapshot: r.prepareSnapshot,
-		limitCommit: r.queue.limitCommit, prepareInstall: cfg.PrepareInstall,
+		limitCommit: r.queue.limitCommit, noteBacklog: r.queue.noteBacklog, prepareInstall: cfg.PrepareInstall,
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
@@ -164,6 +163,7 @@ func (r *Raft) Start() (err error) {
 		r.transport.filterIncoming,
 		r.Leadership.watch, r.Leadership.openTerms,
 		r.commits.deliver, r.commits.announce,
+		func() { r.queue.hasBacklog.Serve(r.cfg.Tasks, 0, r.releaseBacklog) },
 	}
 	for _, loop := range loops {
 		r.cfg.Tasks.Go(loop)
@@ -192,6 +192,10 @@ func (r *Raft) Append(entry []byte) (results [][]byte, at session.Position, err 
 	r.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforePropose})
 	return r.core.append(entry)
 }
+
+// LeaderMessages returns how many messages raft has received from current leaders. Unlike raft's time of the last
+// contact, it does not include the messages that this node injects on a leader's behalf.
+func (r *Raft) LeaderMessages() uint64 { return r.transport.heard.Load() }
 
 // LastEntry returns the position of the last entry in this node's log.
 func (r *Raft) LastEntry() session.Position {

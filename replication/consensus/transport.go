@@ -47,6 +47,7 @@ type transport struct {
 	wg        sync.WaitGroup // tracks the goroutines that install starts
 
 	incoming atomic.Pointer[transfer] // the snapshot that is being installed, or nil
+	heard    atomic.Uint64            // see Raft.LeaderMessages
 
 	confirmed func() bool                        // see Config.Confirmed
 	full      func() bool                        // see Config.DiskFull
@@ -62,6 +63,7 @@ type transport struct {
 	prepareSnapshot func(raft.ServerID)              // see Raft.prepareSnapshot
 	prepareInstall  func(bytes int64) error          // see Config.PrepareInstall
 	limitCommit     func(*raft.AppendEntriesRequest) // see applyQueue.limitCommit
+	noteBacklog     func(*raft.AppendEntriesRequest) // see applyQueue.noteBacklog
 }
 
 // EncodePeer implements raft.Transport. Raft stores the result to remember which candidate it voted for.
@@ -90,39 +92,58 @@ func (t *transport) filterIncoming() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if !t.confirmed() && asksForVote(rpc.Command) {
-				rpc.Respond(nil, ErrNotConfirmed)
-				continue
-			}
-			if _, ok := rpc.Command.(*raft.TimeoutNowRequest); ok {
-				t.endCandidacy()
-			}
-			if install, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-				t.install(rpc, install)
-				continue
-			}
-			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
-				// Clear the candidate's id, so that raft decides by comparing logs alone. Raft would
-				// otherwise refuse a new voter that is not in the local configuration yet, although that
-				// voter may have the longest log.
-				vote.ID = nil
-			}
-			if err := t.failpoint.Try(failpoint.Point{Name: failpoint.BeforeReceive}); err != nil {
-				rpc.Respond(nil, err)
-				continue
-			}
-			if needsRoom(rpc.Command) && t.full() {
-				rpc.Respond(nil, errNoRoom)
-				continue
-			}
-			if !t.inject(t.ctx, rpc) {
-				rpc.Respond(nil, raft.ErrTransportShutdown)
-				return
-			}
+			t.receive(rpc)
 		case <-t.ctx.Done():
 			return
 		}
 	}
+}
+
+// receive refuses a message from the network, or passes it on.
+func (t *transport) receive(rpc raft.RPC) {
+	if !t.confirmed() && asksForVote(rpc.Command) {
+		rpc.Respond(nil, ErrNotConfirmed)
+		return
+	}
+	switch req := rpc.Command.(type) {
+	case *raft.TimeoutNowRequest:
+		t.endCandidacy()
+	case *raft.InstallSnapshotRequest:
+		t.install(rpc, req)
+		return
+	case *raft.RequestVoteRequest:
+		// Clear the candidate's id, so that raft decides by comparing logs alone. Raft would otherwise refuse a new
+		// voter that is not in the local configuration yet, although that voter may have the longest log.
+		req.ID = nil
+	}
+	if err := t.failpoint.Try(failpoint.Point{Name: failpoint.BeforeReceive}); err != nil {
+		rpc.Respond(nil, err)
+		return
+	}
+	if needsRoom(rpc.Command) && t.full() {
+		rpc.Respond(nil, errNoRoom)
+		return
+	}
+	if !t.deliver(rpc) {
+		rpc.Respond(nil, raft.ErrTransportShutdown)
+	}
+}
+
+// deliver is like inject for a message from the network. It also takes note of the messages of a current leader.
+func (t *transport) deliver(rpc raft.RPC) bool {
+	args, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if !ok || args.Term < t.term() {
+		return t.inject(t.ctx, rpc)
+	}
+	sent := *args
+	if !t.inject(t.ctx, rpc) {
+		return false
+	}
+	t.heard.Add(1)
+	if args.LeaderCommitIndex < sent.LeaderCommitIndex {
+		t.noteBacklog(repetition(sent))
+	}
+	return true
 }
 
 // asksForVote reports whether command asks this node to vote or to start an election.

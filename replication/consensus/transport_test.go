@@ -48,6 +48,7 @@ func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 			last:           func() uint64 { return 0 },
 			compacted:      func(uint64) bool { return false },
 			expect:         func(*raft.InstallSnapshotRequest) {},
+			noteBacklog:    func(*raft.AppendEntriesRequest) {},
 			endCandidacy:   func() {},
 			limitCommit:    func(*raft.AppendEntriesRequest) {},
 		}

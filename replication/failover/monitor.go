@@ -109,8 +109,8 @@ func (m *Monitor) Run() {
 	defer tick.Stop()
 
 	backoff := election.Backoff{Longest: m.cfg.Timeouts.Heartbeat}
-	suspected := false  // whether the leader's process may have exited
-	var heard time.Time // the time of the leader's last message
+	suspected := false // whether the leader's process may have exited
+	var heard uint64   // the number of messages from leaders at the last check
 	for {
 		select {
 		case <-m.cfg.Tasks.Done():
@@ -134,15 +134,15 @@ func (m *Monitor) Run() {
 	}
 }
 
-// watchSilence checks for signs of life from the leader, and pings the leader if necessary. It returns the time of
-// the leader's last message, which the caller passes to the next call as "heard".
-func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time {
-	last, term := m.cfg.Raft.LastContact(), m.cfg.Raft.CurrentTerm()
+// watchSilence checks for signs of life from the leader, and pings the leader if necessary. It returns the number of
+// messages from leaders, which the caller passes to the next call as "heard".
+func (m *Monitor) watchSilence(watch *election.Watch, heard uint64) uint64 {
+	messages, term := m.cfg.Raft.LeaderMessages(), m.cfg.Raft.CurrentTerm()
 	leader, known := m.cfg.Leadership.Remote()
 	if !known {
-		return last
+		return messages
 	}
-	watch.Check(term, !last.Equal(heard), m.answered.Swap(0) == term)
+	watch.Check(term, messages != heard, m.answered.Swap(0) == term)
 	silent := uint64(0)
 	if watch.Silent() {
 		silent = term
@@ -157,7 +157,7 @@ func (m *Monitor) watchSilence(watch *election.Watch, heard time.Time) time.Time
 			}
 		})
 	}
-	return last
+	return messages
 }
 
 // ping reports whether leader answers in time.
