@@ -50,5 +50,7 @@ func (f *FSM) Waste() int64 {
 // for the entry that is being applied.
 func (f *FSM) DiskFootprint() int64 {
 	keys := f.runs.usage()
-	return keys.all + f.overhead(keys) + 2*f.view.SQL.UsedBytes() + f.view.Vectors.DiskBytes() + f.events.Stats().Bytes
+	// The newest snapshot may still hold rows that have been deleted since, and the other node has to restore them.
+	sql := max(f.view.SQL.UsedBytes(), f.view.SQL.CopiedBytes())
+	return keys.all + f.overhead(keys) + 2*sql + f.view.Vectors.DiskBytes() + f.events.Stats().Bytes
 }

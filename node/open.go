@@ -261,12 +261,12 @@ func (b *builder) awaitRoom(urgency func() write.Urgency) {
 }
 
 // prepareInstall is called before a snapshot is received that may not fit on the disk.
-func (b *builder) prepareInstall(ctx context.Context, bytes int64) error {
+func (b *builder) prepareInstall(ctx context.Context, leader replication.Member, bytes int64) error {
 	n := b.node.Load()
 	if n == nil {
 		return errStarting
 	}
-	return n.Reserves.PrepareInstall(ctx, bytes)
+	return n.Reserves.PrepareInstall(ctx, leader, bytes)
 }
 
 // pace is called on the leader before each entry is appended to the log.

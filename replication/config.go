@@ -131,7 +131,7 @@ type Disk struct {
 	Waste func() int64
 	// PrepareInstall is called before a snapshot of the given size is received, unless the disk has ample space. It
 	// makes room, or returns an error to refuse the snapshot. It is required if Space is set.
-	PrepareInstall func(ctx context.Context, bytes int64) error
+	PrepareInstall consensus.PrepareInstall
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
 	// FreeSpace returns how many bytes can still be written to a directory.

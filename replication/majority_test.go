@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -142,4 +143,58 @@ func TestBacklogDoesNotHideSilentLeader(t *testing.T) {
 			c.t.Errorf("writes resumed after %v", took)
 		}
 	})
+}
+
+// outrun stops n3, and lets the other nodes compact their logs past it after a write of the given size.
+func (c *testCluster) outrun(bytes int) {
+	c.t.Helper()
+	c.crash("n3")
+	c.write(bytes, time.Minute)
+	c.writeEntries("n2", 5)
+	must(c.t, c.nodes["n1"].Snapshots.Take(c.t.Context()))
+	must(c.t, c.nodes["n2"].Snapshots.Take(c.t.Context()))
+}
+
+// TestVoterThatMakesRoomVotes kills the leader while a voter is making room for its snapshot.
+func TestVoterThatMakesRoomVotes(t *testing.T) {
+	tune := func(cfg *Config) { cfg.Retention.TrailingLogs = 1 }
+	simulateBrakes(t, tune, func(_ *testing.T, c *testCluster, _ *brakes) {
+		c.outrun(1)
+		preparing := task.NewSignal()
+		c.start("n3", func(cfg *Config) {
+			withFreeSpace(200 << 20)(cfg)
+			cfg.Disk.PrepareInstall = func(ctx context.Context, leader Member, _ int64) error {
+				if leader.ID == "n1" {
+					preparing.Notify()
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			}
+		})
+		<-preparing
+		c.crash("n1")
+		c.expectWrites("n2", "n3")
+	})
+}
+
+// TestLeaderFailsDuringCopy ends the leader in the middle of a snapshot for the voter that the next leader needs.
+func TestLeaderFailsDuringCopy(t *testing.T) {
+	for name, fail := range map[string]func(*testCluster){
+		"crash":  func(c *testCluster) { c.crash("n1") },
+		"freeze": func(c *testCluster) { c.nodes["n1"].host.Pause(true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			tune := func(cfg *Config) {
+				slowLinks(20, 0)(cfg)
+				cfg.Retention.TrailingLogs = 1
+			}
+			simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
+				defer c.nodes["n1"].host.Pause(false)
+				c.outrun(2 << 20)
+				testenv.Eventually(t, "the copy begins", c.start("n3", nil).Installing)
+				fail(c)
+				c.expectWrites("n2", "n3")
+			})
+		})
+	}
 }

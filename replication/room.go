@@ -2,34 +2,26 @@ package replication
 
 import (
 	"context"
-	"time"
 
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// reapplyTimeout is how long a node replays its own log before it makes room for a snapshot.
-const reapplyTimeout = 20 * time.Second
-
-// prepareInstall makes room for a snapshot of the given size from the leader.
-func (r *Replica) prepareInstall(bytes int64) error {
+// prepareInstall implements consensus.PrepareInstall.
+func (r *Replica) prepareInstall(ctx context.Context, leader Member, bytes int64) error {
 	// Restoring the snapshot can take as much space again.
 	if r.cfg.Disk.Space.Check(2*bytes, false) == nil {
 		return nil
 	}
-	if r.cfg.Disk.Space.Check(bytes, false) != nil {
-		r.reapply()
-	}
-	return r.cfg.Disk.PrepareInstall(r.tasks, bytes)
+	return r.cfg.Disk.PrepareInstall(ctx, leader, bytes)
 }
 
-// reapply applies the entries that this node knows to be committed. A restarted node cannot take the snapshots that
-// free its disk space before that, and a leader that has compacted those entries never confirms them.
-func (r *Replica) reapply() {
-	ctx, cancel := context.WithTimeout(r.tasks, reapplyTimeout)
-	defer cancel()
-	for !r.survivor.Reapply() {
-		if !task.Sleep(ctx, space.Poll) {
+// Reapply applies the entries that this node knows to be committed, unless ctx ends first or the disk has no room for
+// them. A restarted node cannot take the snapshots that free its disk space before that, and a leader that has
+// compacted those entries never confirms them.
+func (r *Replica) Reapply(ctx context.Context) {
+	for !r.survivor.Reapply() && task.Sleep(ctx, space.Poll) {
+		if !r.Applying() && r.cfg.Disk.Full() {
 			return
 		}
 	}

@@ -23,6 +23,9 @@ func (s *Store) countPages() {
 // UsedBytes returns the size of the database without its free pages. It is safe for concurrent use.
 func (s *Store) UsedBytes() int64 { return s.pages.used.Load() * pageSize }
 
+// CopiedBytes is like UsedBytes for the copy in the newest snapshot.
+func (s *Store) CopiedBytes() int64 { return s.copy.Used() }
+
 // WALBytes returns the size of the WAL's file. It is safe for concurrent use.
 func (s *Store) WALBytes() int64 { return sizeOnDisk(s.location.path + "-wal") }
 

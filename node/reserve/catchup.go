@@ -3,18 +3,20 @@ package reserve
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // A follower that is behind needs room for the leader's snapshot beside its own data, or for the entries that lead up
 // to a deletion. It tries these steps in order:
 //
-//  1. The cleaner removes what the node can do without.
+//  1. The node replays its own log, and the cleaner removes what the node can do without.
 //  2. The node deletes its SQL database, which its own snapshot and log can rebuild.
 //  3. The node gives up its vote, deletes all of its data, and joins the cluster again. This requires that a majority
 //     is up to date without the node, and that the cluster's data fits.
@@ -22,28 +24,34 @@ import (
 const (
 	// installPatience is how long the cleaner gets to make room for a snapshot.
 	installPatience = time.Minute
+	// shortPatience replaces installPatience if the snapshot can be received without the cleaner's help.
+	shortPatience = 3 * time.Second
 	// refusalTime is how long the refusal of a snapshot counts. The leader tries again well within this time.
 	refusalTime = time.Minute
 	// stuckTime is how long a follower must have lacked space, and applied nothing, before it starts over.
 	stuckTime = 15 * time.Second
 )
 
-var errApplying = errors.New("the SQL database cannot make room while entries are being applied")
+var (
+	errApplying    = errors.New("the SQL database cannot make room while entries are being applied")
+	errUnknownSize = errors.New("the leader has not reported the size of its data")
+)
 
 // PrepareInstall makes room for a snapshot of the given size from the leader. It returns an error if the snapshot
 // cannot be installed, so that it is not received in vain.
-func (r *Reserves) PrepareInstall(ctx context.Context, bytes int64) error {
+func (r *Reserves) PrepareInstall(ctx context.Context, leader replication.Member, bytes int64) error {
 	r.preparing.Store(true)
 	defer r.preparing.Store(false)
-	err := r.makeRoomForSnapshot(ctx, bytes)
-	if err == nil || errors.Is(err, errApplying) {
-		r.refusedAt.Store(0)
-		return err
-	}
-	if !r.refusesSnapshot() {
+	err := r.makeRoomForSnapshot(ctx, leader, bytes)
+	if err != nil && ctx.Err() == nil && !r.refusesSnapshot() {
 		r.cfg.Logger.Warn("low disk: refusing the leader's snapshot", "error", err)
 	}
-	r.refusedAt.Store(time.Now().UnixNano())
+	switch {
+	case err == nil:
+		r.refusedAt.Store(0)
+	case space.Lacking(err):
+		r.refusedAt.Store(time.Now().UnixNano())
+	}
 	return err
 }
 
@@ -52,33 +60,75 @@ func (r *Reserves) refusesSnapshot() bool {
 	return time.Since(time.Unix(0, r.refusedAt.Load())) < refusalTime
 }
 
-func (r *Reserves) makeRoomForSnapshot(ctx context.Context, bytes int64) error {
-	disk, store := r.cfg.Disk, r.cfg.Store
+func (r *Reserves) makeRoomForSnapshot(ctx context.Context, leader replication.Member, bytes int64) error {
 	// A leader has all committed entries, so the damaged data from before a rebuild is of no further use.
 	if err := r.cfg.Rebuilder.RemoveDamaged(); err != nil {
 		return err
 	}
-	if needed, capacity := r.leaderFootprint(ctx)+space.Floor, r.capacity(); needed > capacity {
+	// Restoring a snapshot takes at most as much space again.
+	if r.checkFree(2*bytes) == nil {
+		return nil
+	}
+	footprint, known := r.footprintOf(ctx, leader)
+	if !known {
+		return errUnknownSize
+	}
+	if needed, capacity := footprint+space.Floor, r.capacity(); needed > capacity {
 		return fault.New(fault.InsufficientStorage,
 			"the cluster's data needs %d MiB, and the disk has room for %d MiB", needed>>20, capacity>>20)
 	}
-	// The node's debt does not count, because the snapshot replaces its data.
-	if disk.Check(bytes+space.Reserve, true) == nil || disk.MakeRoom(ctx, bytes, installPatience) == nil {
+	if r.fits(bytes, footprint) {
 		return nil
 	}
-	// The margin is for a snapshot that the cleaner may have begun.
-	bytes += space.Floor
-	err := disk.Check(bytes, true)
-	if err == nil || ctx.Err() != nil || disk.Check(bytes-store.SQL().UsedBytes()-store.SQL().WALBytes(), true) != nil {
+	r.cleanForSnapshot(ctx, bytes, footprint)
+	switch err := r.checkFree(bytes); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err == nil || !r.fitsWithoutSQL(bytes):
 		return err
-	}
-	if r.cfg.Replica.Applying() {
+	case r.cfg.Replica.Applying():
 		return errApplying
 	}
-	if err := store.Vacate(); err != nil {
+	if err := r.cfg.Store.Vacate(); err != nil {
 		return err
 	}
-	return disk.Check(bytes, true)
+	return r.checkFree(bytes)
+}
+
+// checkFree returns an error unless the given bytes of a snapshot can be written now. The node's debt does not count,
+// because the snapshot replaces its data. The margin is for a snapshot that the cleaner may have begun.
+func (r *Reserves) checkFree(bytes int64) error { return r.cfg.Disk.Check(bytes+space.Floor, true) }
+
+// fits reports whether a snapshot of the given size can be received now, and restored to the given footprint. A restore
+// can use the space of this node's SQL database and its copy.
+func (r *Reserves) fits(bytes, footprint int64) bool {
+	sql := r.cfg.Store.SQL()
+	return r.checkFree(max(bytes, footprint-sql.UsedBytes()-sql.CopiedBytes())) == nil
+}
+
+// fitsWithoutSQL reports whether a snapshot of the given size could be received after fsm.FSM.Vacate.
+func (r *Reserves) fitsWithoutSQL(bytes int64) bool {
+	sql := r.cfg.Store.SQL()
+	return r.checkFree(bytes-sql.UsedBytes()-sql.WALBytes()) == nil
+}
+
+// cleanForSnapshot lets the cleaner work until the snapshot fits, the cleaner gives up, or its time is over. It does not
+// wait for the reserve, because the cluster may be unable to write until the snapshot is installed.
+func (r *Reserves) cleanForSnapshot(ctx context.Context, bytes, footprint int64) {
+	var cleaning sync.WaitGroup
+	defer cleaning.Wait()
+	ctx, cancel := context.WithTimeout(ctx, installPatience)
+	defer cancel()
+	cleaning.Go(func() {
+		defer cancel()
+		r.cfg.Replica.Reapply(ctx)
+		_ = r.cfg.Disk.MakeRoom(ctx, bytes, installPatience) // The caller measures the disk itself.
+	})
+	for began := time.Now(); task.Sleep(ctx, space.Poll) && !r.fits(bytes, footprint); {
+		if time.Since(began) > shortPatience && r.fitsWithoutSQL(bytes) && !r.cfg.Replica.Applying() {
+			return
+		}
+	}
 }
 
 // capacity returns the disk space that would be free without this node's data.
@@ -88,16 +138,13 @@ func (r *Reserves) capacity() int64 {
 	return own + r.cfg.Disk.Free()
 }
 
-// leaderFootprint returns the disk space that a copy of the leader's data needs, or 0 if that is unknown.
-func (r *Reserves) leaderFootprint(ctx context.Context) int64 {
-	leader := r.cfg.Replica.Status().Leader
-	if leader.ID == "" {
-		return 0
-	}
-	ctx, cancel := r.cfg.Replica.WithTimeout(ctx, Interval)
+// footprintOf asks the leader once how much disk space a copy of its data needs.
+func (r *Reserves) footprintOf(ctx context.Context, leader replication.Member) (bytes int64, known bool) {
+	ctx, cancel := r.cfg.Members.WithTimeout(ctx)
 	defer cancel()
 	_, info, _ := r.cfg.Replica.Members.Ask(ctx, leader) // There is no info after an error.
-	return cluster.DecodeInfo(info).DiskFootprint
+	bytes = cluster.DecodeInfo(info).DiskFootprint
+	return bytes, bytes > 0
 }
 
 // watchProgress makes a follower start over if that is the only way for it to catch up. It runs until ctx ends.
@@ -133,8 +180,8 @@ func (r *Reserves) lacksRoom() bool {
 // startingOverHelps reports whether this node's own data is what keeps the cluster's data from fitting, and the cluster
 // can do without it.
 func (r *Reserves) startingOverHelps(ctx context.Context) bool {
-	footprint := r.leaderFootprint(ctx)
-	if footprint == 0 || r.cfg.Store.Offset() == 0 && !r.cfg.Disk.Full() {
+	footprint, known := r.footprintOf(ctx, r.cfg.Replica.Status().Leader)
+	if !known || r.cfg.Store.Offset() == 0 && !r.cfg.Disk.Full() {
 		return false
 	}
 	return footprint+space.Reserve <= r.capacity() && r.cfg.Replica.Dispensable(ctx)

@@ -141,11 +141,12 @@ func (c *cleaner) shrinkHistory() bool {
 }
 
 // replaceSnapshots takes a snapshot and removes the older snapshots. After a start, Raft takes no snapshot until an
-// entry has been applied, so replaceSnapshots then proposes a record.Noop if all members understand it.
+// entry has been applied, so replaceSnapshots then proposes a record.Noop if all members understand it. A node
+// that has not caught up proposes nothing, because it could not apply the entry.
 func (c *Config) replaceSnapshots(ctx context.Context) error {
 	var needsEntry bool
 	c.Store.View(func(v *fsm.View) { needsEntry = v.Index == 0 && v.Format >= record.FormatStamps })
-	if needsEntry {
+	if status := c.Replica.Status(); needsEntry && status.AppliedIndex >= status.CommitIndex {
 		proposing, cancel := context.WithTimeout(ctx, 2*slowPause)
 		defer cancel()
 		// The error is ignored, because the snapshot can still be taken if another write has added a log entry.

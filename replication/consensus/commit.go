@@ -50,10 +50,12 @@ func (c Commit) message() *raft.AppendEntriesRequest {
 // the entry is in its log. It does not block.
 func (r *Raft) LearnCommit(c Commit) { r.commits.note(c) }
 
-// AssumeCommitted makes a node without a leader apply its log up to the given position. The caller must have proof
-// that this position is committed. The call has no effect if raft's main loop stays busy for injectTimeout.
+// AssumeCommitted makes a follower apply its log up to the given position. The caller must have proof that this
+// position is committed. The call has no effect if raft's main loop stays busy for injectTimeout.
 func (r *Raft) AssumeCommitted(at session.Position) {
-	r.injectSoon(Commit{Term: r.CurrentTerm(), At: at}.message())
+	term := r.CurrentTerm()
+	leader, _ := r.Leadership.Leader() // Raft takes the sender of the message for the leader.
+	r.injectSoon(Commit{Leader: leader, Term: term, At: at}.message())
 }
 
 // ResendCommit makes the leader send the commit index again to the member with the given id. Raft does not persist

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
@@ -17,22 +18,60 @@ import (
 // and raft would forget the configurations in the rest of its log. A leader sends such a redundant snapshot when it
 // has missed the follower's responses, for example while this node's disk was stalled.
 
-// installStall is how long an incoming snapshot may make no progress before its sender is disconnected.
-const installStall = 10 * time.Second
+const (
+	// installStall is how long an incoming snapshot may make no progress before its sender is disconnected.
+	installStall = 15 * time.Second
+	// contestedStall replaces installStall once another node than the sender waits for this node's vote.
+	contestedStall = 2 * time.Second
+	// installPoll is the interval at which the progress and the term of an incoming snapshot are checked.
+	installPoll = 100 * time.Millisecond
+)
+
+// receiveSnapshot handles a snapshot from the leader. It runs on its own goroutine, so that this node answers
+// heartbeats and votes while it makes room. Snapshots are handled one at a time.
+func (t *transport) receiveSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
+	t.snapshotTurn <- struct{}{}
+	defer func() { <-t.snapshotTurn }()
+	if err := t.makeRoom(req); err != nil {
+		// The leader reads no response until it has sent all bytes, so only ending the connection stops it.
+		t.port.Disconnect(string(req.ID))
+		t.wg.Go(func() { refuse(rpc) })
+		return
+	}
+	installed := make(chan struct{})
+	defer close(installed)
+	select {
+	case t.installs <- installed:
+		t.install(rpc, req)
+	case <-t.ctx.Done():
+		rpc.Respond(nil, raft.ErrTransportShutdown)
+	}
+}
+
+// makeRoom calls Config.PrepareInstall if raft would install the snapshot. It gives up when the sender's term ends.
+func (t *transport) makeRoom(req *raft.InstallSnapshotRequest) error {
+	if req.Term < t.term() || t.isRedundant(req) {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(t.ctx)
+	defer cancel()
+	t.wg.Go(func() {
+		defer cancel()
+		for t.term() <= req.Term && task.Sleep(ctx, installPoll) {
+		}
+	})
+	sender := peer.Member{ID: string(req.ID), Address: string(t.DecodePeer(req.Addr))}
+	return t.prepareInstall(ctx, sender, storage.DiskSize(req))
+}
 
 // install passes a snapshot from the leader to raft, or discards it if the log already has the snapshot's
-// last entry. No other message from the network reaches raft until install returns, so that entry cannot
+// last entry. No other message from the network may reach raft until install returns, so that this entry cannot
 // arrive between the check and the restore.
 func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
-	present := t.hasEntry(req)
-	// If the snapshot's last entry is already applied, the first check may have missed the entry because it was
-	// compacted while the check was waiting for raft. Check again in that case.
-	if !present && req.LastLogIndex <= t.applied() {
-		present = t.hasEntry(req)
-	}
-	content := newTransfer(rpc.Reader, req.Size)
-	if present {
-		stop := t.abortIfStalled(content, string(req.ID))
+	content := newTransfer(rpc.Reader, string(req.ID), req.Size)
+	redundant := t.isRedundant(req)
+	stop := t.abortIfStalled(content)
+	if redundant {
 		t.wg.Go(func() {
 			defer stop()
 			// Drain the snapshot, so that the connection is positioned at the next message.
@@ -41,18 +80,7 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 		})
 		return
 	}
-	installing, installed := context.WithCancel(t.ctx)
-	defer installed()
-	t.wg.Go(func() { t.refuseWaiting(installing) })
-	if req.Term >= t.term() { // Raft ignores the snapshot of a former leader.
-		if err := t.prepareInstall(storage.DiskSize(req)); err != nil {
-			// The leader reads no response until it has sent all bytes, so only ending the connection stops it.
-			t.port.Disconnect(string(req.ID))
-			t.wg.Go(func() { refuse(rpc) })
-			return
-		}
-	}
-	defer t.abortIfStalled(content, string(req.ID))()
+	defer stop()
 	t.incoming.Store(content)
 	defer t.incoming.Store(nil)
 	t.expect(req)
@@ -60,23 +88,42 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	rpc.Respond(resp.Response, resp.Error)
 }
 
+// isRedundant reports whether the snapshot in req holds nothing that this node lacks.
+func (t *transport) isRedundant(req *raft.InstallSnapshotRequest) bool {
+	present := t.hasEntry(req)
+	// If the snapshot's last entry is already applied, the first check may have missed the entry because it was
+	// compacted while the check was waiting for raft. Check again in that case.
+	return present || req.LastLogIndex <= t.applied() && t.hasEntry(req)
+}
+
 var errInstalling = errors.New("replication: this node is installing a snapshot")
 
-// refuseWaiting periodically refuses the messages that queue up while a snapshot is being installed, until
-// ctx ends. Each waiting message holds a connection even after its sender has given up, and the number of
-// connections per peer is limited.
-func (t *transport) refuseWaiting(ctx context.Context) {
-	for task.Sleep(ctx, messageTimeout) {
-		for waiting := true; waiting; {
-			select {
-			case rpc := <-t.NetworkTransport.Consumer():
-				t.wg.Go(func() { refuse(rpc) })
-			default:
-				waiting = false
+// holdMessages collects the incoming messages until installed is closed, and returns those that are still unanswered.
+// It periodically refuses them, because each message holds a connection even after its sender has given up, and the
+// number of connections per peer is limited.
+func (t *transport) holdMessages(installed <-chan struct{}) (held []raft.RPC) {
+	tick := time.NewTicker(messageTimeout)
+	defer tick.Stop()
+	for {
+		select {
+		case <-installed:
+			return held
+		case rpc := <-t.NetworkTransport.Consumer():
+			held = append(held, rpc)
+			if content := t.incoming.Load(); content != nil && asksForVote(rpc.Command) && senderOf(rpc) != content.from {
+				content.contested.Store(true)
 			}
+		case <-tick.C:
+			for _, rpc := range held {
+				t.wg.Go(func() { refuse(rpc) })
+			}
+			held = nil
 		}
 	}
 }
+
+// senderOf returns the id of the node that has sent rpc.
+func senderOf(rpc raft.RPC) string { return string(rpc.Command.(raft.WithRPCHeader).GetRPCHeader().ID) }
 
 // refuse answers rpc with errInstalling. If rpc carries a snapshot, the snapshot's bytes are discarded first,
 // because raft would otherwise try to decode them as the next message on the connection.
@@ -115,28 +162,24 @@ func (t *transport) call(ctx context.Context, command any, content io.Reader) ra
 	return raft.RPCResponse{Error: raft.ErrTransportShutdown}
 }
 
-// abortIfStalled disconnects the sending node if the snapshot transfer r makes no progress for
-// installStall. It watches until stop is called. Raft reads a snapshot on its main loop without a deadline,
-// so a leader that stops midway would block this node.
-func (t *transport) abortIfStalled(r *transfer, from string) (stop func()) {
-	stopped := make(chan struct{})
+// abortIfStalled disconnects the sender of r if it sends nothing for too long. It watches until stop is called. Raft
+// reads a snapshot on its main loop without a deadline, so a leader that stops midway would keep this node from voting.
+func (t *transport) abortIfStalled(r *transfer) (stop func()) {
+	ctx, stop := context.WithCancel(t.ctx)
 	t.wg.Go(func() {
-		tick := time.NewTicker(t.stall)
-		defer tick.Stop()
-		for last := r.n.Load(); ; {
-			select {
-			case <-stopped:
+		var silence time.Duration
+		for last := r.n.Load(); task.Sleep(ctx, installPoll); {
+			silence += installPoll
+			if n := r.n.Load(); n != last || !r.waiting.Load() {
+				last, silence = n, 0
+			}
+			if silence >= t.stall || silence >= contestedStall && r.contested.Load() {
+				t.port.Disconnect(r.from)
 				return
-			case <-tick.C:
 			}
-			n := r.n.Load()
-			if n == last && !r.done.Load() {
-				t.port.Disconnect(from)
-			}
-			last = n
 		}
 	})
-	return func() { close(stopped) }
+	return stop
 }
 
 // Installing reports whether a snapshot from the leader is being received or restored.

@@ -11,26 +11,28 @@ import (
 // overdueAfter is how long an entry may remain uncommitted before Raft.Overdue reports it.
 const overdueAfter = 3 * time.Second
 
-// A transfer counts the bytes of a snapshot that have been sent or received.
+// A transfer counts the bytes of a snapshot that have been received.
 type transfer struct {
 	io.Reader
+	from  string // the id of the sender
 	size  int64
 	began time.Time
-	n     atomic.Int64
-	done  atomic.Bool // set once the reader has returned EOF or an error
+
+	n         atomic.Int64
+	waiting   atomic.Bool // true during Read, when any delay is due to the sender or the network
+	contested atomic.Bool // set once another node than the sender has asked for this node's vote
 }
 
-func newTransfer(content io.Reader, size int64) *transfer {
-	return &transfer{Reader: content, size: size, began: time.Now()}
+func newTransfer(content io.Reader, from string, size int64) *transfer {
+	return &transfer{Reader: content, from: from, size: size, began: time.Now()}
 }
 
 // Read implements io.Reader.
 func (t *transfer) Read(b []byte) (int, error) {
+	t.waiting.Store(true)
+	defer t.waiting.Store(false)
 	n, err := t.Reader.Read(b)
 	t.n.Add(int64(n))
-	if err != nil {
-		t.done.Store(true)
-	}
 	return n, err
 }
 

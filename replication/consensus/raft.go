@@ -37,6 +37,10 @@ type Timeouts struct {
 	CommitRepeat time.Duration
 }
 
+// PrepareInstall makes room for a snapshot of the given size from a leader, until ctx ends. After an error, the
+// snapshot is refused. Raft continues to handle other messages meanwhile.
+type PrepareInstall func(ctx context.Context, leader peer.Member, bytes int64) error
+
 // Config holds the settings and dependencies of a Raft.
 type Config struct {
 	ID           string
@@ -55,9 +59,8 @@ type Config struct {
 
 	Space *space.Account // the account of the disk; may be nil
 	// Waste returns how much disk space further whole snapshots would free.
-	Waste func() int64
-	// PrepareInstall makes room for a snapshot of the given size from the leader. After an error, it is refused.
-	PrepareInstall func(bytes int64) error
+	Waste          func() int64
+	PrepareInstall PrepareInstall
 
 	Tasks     *task.Group
 	Logger    *slog.Logger
@@ -121,6 +124,7 @@ func New(cfg Config) *Raft {
 		}),
 		ctx: cfg.Tasks, port: cfg.Port, addresses: &r.Roster.addresses, failpoint: cfg.Failpoint,
 		consumer: make(chan raft.RPC), stall: installStall, followers: newFollowers(cfg.Logger),
+		snapshotTurn: make(chan struct{}, 1), installs: make(chan chan struct{}),
 		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
 		endCandidacy: r.endCandidacy, read: r.readEntry, prepareSnapshot: r.prepareSnapshot,

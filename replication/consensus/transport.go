@@ -44,10 +44,12 @@ type transport struct {
 	failpoint failpoint.Hook
 	consumer  chan raft.RPC
 	stall     time.Duration  // how long an incoming snapshot may make no progress
-	wg        sync.WaitGroup // tracks the goroutines that install starts
+	wg        sync.WaitGroup // tracks the goroutines that handle snapshots
 
-	incoming atomic.Pointer[transfer] // the snapshot that is being installed, or nil
-	heard    atomic.Uint64            // see Raft.LeaderMessages
+	snapshotTurn chan struct{}            // a semaphore that is held during receiveSnapshot
+	installs     chan chan struct{}       // makes filterIncoming hold all messages until the given channel is closed
+	incoming     atomic.Pointer[transfer] // the snapshot that is being installed, or nil
+	heard        atomic.Uint64            // see Raft.LeaderMessages
 
 	confirmed func() bool                        // see Config.Confirmed
 	full      func() bool                        // see Config.DiskFull
@@ -61,7 +63,7 @@ type transport struct {
 	// raft, because a candidate would ignore that message.
 	endCandidacy    func()
 	prepareSnapshot func(raft.ServerID)              // see Raft.prepareSnapshot
-	prepareInstall  func(bytes int64) error          // see Config.PrepareInstall
+	prepareInstall  PrepareInstall                   // see Config.PrepareInstall
 	limitCommit     func(*raft.AppendEntriesRequest) // see applyQueue.limitCommit
 	noteBacklog     func(*raft.AppendEntriesRequest) // see applyQueue.noteBacklog
 }
@@ -93,6 +95,10 @@ func (t *transport) filterIncoming() {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			t.receive(rpc)
+		case installed := <-t.installs:
+			for _, rpc := range t.holdMessages(installed) {
+				t.receive(rpc)
+			}
 		case <-t.ctx.Done():
 			return
 		}
@@ -109,7 +115,7 @@ func (t *transport) receive(rpc raft.RPC) {
 	case *raft.TimeoutNowRequest:
 		t.endCandidacy()
 	case *raft.InstallSnapshotRequest:
-		t.install(rpc, req)
+		t.wg.Go(func() { t.receiveSnapshot(rpc, req) })
 		return
 	case *raft.RequestVoteRequest:
 		// Clear the candidate's id, so that raft decides by comparing logs alone. Raft would otherwise refuse a new

@@ -39,9 +39,10 @@ func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 		})
 		tr := &transport{
 			NetworkTransport: inner, ctx: ctx, port: p, addresses: &addresses{}, consumer: make(chan raft.RPC),
+			snapshotTurn: make(chan struct{}, 1), installs: make(chan chan struct{}),
 			stall: installStall, followers: newFollowers(slog.New(slog.DiscardHandler)),
 			confirmed:      func() bool { return confirmed },
-			prepareInstall: func(int64) error { return nil },
+			prepareInstall: func(context.Context, peer.Member, int64) error { return nil },
 			full:           func() bool { return false },
 			term:           func() uint64 { return 1 },
 			applied:        func() uint64 { return 0 },
