@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -197,4 +198,39 @@ func TestLeaderFailsDuringCopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSurrenderPrecedesDiscard checks that a voter may discard its data only while it has no vote.
+func TestSurrenderPrecedesDiscard(t *testing.T) {
+	simulateBrakes(t, nil, func(t *testing.T, c *testCluster, _ *brakes) {
+		n3 := c.nodes["n3"]
+		votes := func() bool { return c.leader().raft.Roster.IsVoter("n3") }
+		var discards int
+		surrender := func(result error) error {
+			return n3.Surrender(func() error {
+				discards++
+				if votes() {
+					t.Error("a voter discards its data")
+				}
+				return result
+			})
+		}
+		c.crash("n2")
+		if err := surrender(nil); err == nil || discards > 0 {
+			t.Fatalf("a voter that the majority needs has discarded its data %d times: %v", discards, err)
+		}
+		c.expectWrites("n1", "n3")
+
+		c.catchUp("n2", resumeLimit)
+		if err := surrender(io.ErrShortWrite); !errors.Is(err, io.ErrShortWrite) {
+			t.Fatal(err)
+		}
+		testenv.Eventually(t, "a node that has kept its data regains its vote", votes)
+
+		must(t, surrender(nil))
+		time.Sleep(time.Minute)
+		if s := n3.Status(); votes() || !s.Suspended {
+			t.Errorf("the node is not suspended: %+v", s)
+		}
+	})
 }

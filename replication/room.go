@@ -45,6 +45,9 @@ func (r *Replica) Dispensable(ctx context.Context) bool {
 	return r.Halter.checkStuck(ctx) == nil && r.Halter.othersHaveQuorum(ctx)
 }
 
+// Surrender gives up this node's vote, and then calls discard. See membership.Joiner.Surrender.
+func (r *Replica) Surrender(discard func() error) error { return r.joiner.Surrender(discard) }
+
 // Applying reports whether the state machine is busy with entries or with a snapshot.
 func (r *Replica) Applying() bool {
 	_, busy := r.machine.Busy()

@@ -20,6 +20,7 @@ type Status struct {
 	Leads        bool   // whether this node is the leader and has committed an entry in its term
 	Role         string
 	Voter        bool
+	Suspended    bool   // whether this node is a non-voter only until it has caught up
 	Confirmed    bool   // whether a majority has confirmed that this node did not start on stale data
 	Joining      bool   // whether this node is unconfirmed, or is still catching up after joining without data
 	Settled      bool   // whether this node is a member with its configured address and voting role
@@ -35,6 +36,7 @@ func (r *Replica) Status() Status {
 		ID: r.cfg.ID, Term: r.raft.CurrentTerm(), Role: r.raft.Roster.Role(), Confirmed: r.Self.Confirmed(),
 		Joining:      r.Self.Joining(),
 		Settled:      r.joiner.Settled(),
+		Suspended:    r.joiner.Suspended(),
 		AppliedIndex: r.machine.Applied.Index(),
 		CommitIndex:  r.raft.KnownCommit(),
 		LastIndex:    r.raft.LastIndex(),

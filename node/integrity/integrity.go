@@ -167,15 +167,19 @@ func (in *Monitor) RebuildOnRequest(ctx context.Context) error {
 	return nil
 }
 
-// RebuildForSpace schedules a rebuild that begins by deleting the data, and stops this node. The caller must have made
-// sure that a majority of the voters is up to date without this node.
+// RebuildForSpace gives up this node's vote. It then schedules a rebuild that begins by deleting the data, and stops
+// the node. The caller must have made sure that a majority of the voters is up to date without this node.
 func (in *Monitor) RebuildForSpace(ctx context.Context) error {
-	err := in.ScheduleRebuild(ctx, errNoRoom)
-	if !errors.Is(err, ErrDamaged) {
-		return err
-	}
-	in.cfg.Stop.Report(err)
-	return nil
+	others := contacts(in.cfg.Members.Poll(ctx), in.cfg.Members.Self())
+	nonVoter := staysNonVoter(in.cfg.Replica.Status(), in.cfg.NonVoter) // The demotion must not affect the later role.
+	return in.cfg.Replica.Surrender(func() error {
+		err := in.cfg.Rebuilder.Schedule(others, nonVoter, errNoRoom)
+		if !errors.Is(err, ErrDamaged) {
+			return err
+		}
+		in.cfg.Stop.Report(err)
+		return nil
+	})
 }
 
 // contacts returns the peer addresses of the other members. There are none if no other
@@ -202,7 +206,7 @@ func staysNonVoter(s replication.Status, configured bool) bool {
 	if !s.Settled {
 		return configured
 	}
-	return !s.Voter
+	return !s.Voter && !s.Suspended
 }
 
 // othersHaveQuorum reports whether a majority of the voters is reachable without node

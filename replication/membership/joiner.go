@@ -10,11 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
-	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/election"
-	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
@@ -44,14 +41,15 @@ type Joiner struct {
 	// keepsVote is true if the configured role, voter or non-voter, is unchanged since this node was last a full
 	// member. The node then keeps its current role, even if an operator has promoted or demoted it.
 	keepsVote  atomic.Bool
-	resigned   atomic.Bool // set by Resign
+	resigned   atomic.Bool   // set by Resign
+	asking     chan struct{} // a semaphore that is held during a join request
 	blockedBy  reason
 	quietSince time.Time // when Joiner.listens began to wait for callers; accessed only by Run's goroutine
 }
 
 // NewJoiner returns a Joiner, which does nothing until Run.
 func NewJoiner(cfg *Config, gossip *Gossip, admin *Admin) *Joiner {
-	j := &Joiner{cfg: cfg, gossip: gossip, admin: admin}
+	j := &Joiner{cfg: cfg, gossip: gossip, admin: admin, asking: make(chan struct{}, 1)}
 	vote := cfg.Identity.State().Vote
 	j.keepsVote.Store(vote != "" && vote == cfg.voteSetting())
 	return j
@@ -328,90 +326,4 @@ func (j *Joiner) requestRole() error {
 		return err
 	}
 	return errors.New("the leader has not sent the last change of the configuration yet")
-}
-
-// join sends one join request to the leader, and records whether this node was admitted or has been removed. fresh
-// tells the leader that this node has no current data.
-func (j *Joiner) join(fresh bool) (joinReply, error) {
-	reply, asked, err := j.askJoin(joinRequest{
-		Member:  peer.Member{ID: j.cfg.ID, Address: j.cfg.Address},
-		Voter:   j.wantsVote(),
-		Fresh:   fresh,
-		Applied: j.cfg.Applied.Index(),
-		Start:   j.cfg.Identity.Start(),
-		Info:    j.cfg.Info(),
-		Again:   j.wantsBack(),
-	})
-	if fault.Is(err, fault.Unauthorized) { // This node was removed. Fetch its tombstone from the leader.
-		if hello, err := j.gossip.sayHello(asked); err == nil {
-			j.cfg.Self.learn(map[string]identity.Removal{j.cfg.ID: hello.Removed[j.cfg.ID]}, nil)
-		}
-	}
-	if err != nil {
-		return reply, err
-	}
-	j.keepsVote.Store(false)
-	defer j.cfg.Self.update()
-	return reply, j.cfg.Identity.Admitted(reply.Index, j.cfg.joinSetting(), "")
-}
-
-// askJoin sends req to the known nodes in turn, following their redirects to the leader. If no node accepts req,
-// askJoin prefers to return the first error that is not caused by a missing or unreachable leader. "asked" is then
-// the node whose call failed with that error. The returned error satisfies consensus.NotWritten only if no node
-// knows a leader.
-func (j *Joiner) askJoin(req joinRequest) (_ joinReply, asked peer.Member, _ error) {
-	if j.cfg.Leadership.Leads() {
-		ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
-		defer cancel()
-		reply, err := j.admin.ServeJoin(ctx, j.cfg.ID, req)
-		return reply, req.Member, err
-	}
-	var refused, unreached error
-	var last error = consensus.ErrNotLeader
-	for _, m := range j.candidates() {
-		for hops := range 3 {
-			ctx, cancel := j.cfg.Port.WithTimeout(j.cfg.Tasks, j.cfg.Timeouts.Enqueue, peer.NestedTrips)
-			reply, err := peer.CallJSON[joinReply](ctx, j.cfg.Port, m, peer.MethodJoin, req)
-			cancel()
-			switch {
-			case err == nil && reply.Leader == nil:
-				return reply, m, nil
-			case err == nil:
-				m = *reply.Leader
-				continue
-			case !consensus.NotWritten(err) && refused == nil:
-				refused, asked = err, m
-			case hops > 0 && m.ID == j.cfg.ID:
-				unreached = fmt.Errorf("an earlier process of %s still leads, and is about to be replaced", m.ID)
-			case hops > 0:
-				unreached = fmt.Errorf("the leader %s does not answer (%s)", m.ID, shortError(err).Error())
-			default:
-				last = err
-			}
-			break
-		}
-	}
-	return joinReply{}, asked, fmt.Errorf("join: %w", cmp.Or(refused, unreached, last))
-}
-
-// candidates returns the nodes to which a join request can be sent: those that may be the leader or know the
-// leader.
-func (j *Joiner) candidates() []peer.Member {
-	var all []peer.Member
-	if l, ok := j.cfg.Leadership.Remote(); ok {
-		all = append(all, l)
-	}
-	all = append(all, j.cfg.contacts()...)
-	for _, s := range j.cfg.Roster.Servers() {
-		if s.ID != raft.ServerID(j.cfg.ID) {
-			all = append(all, j.cfg.Roster.Member(s))
-		}
-	}
-	for _, s := range j.gossip.holders() {
-		m := peer.Member{ID: s.Node, Address: s.Address}
-		if j.gossip.undecided() && m.Address != "" && !slices.Contains(all, m) {
-			all = append(all, m)
-		}
-	}
-	return all
 }

@@ -10,6 +10,7 @@
 //	votes.go      recording why a member is a non-voter
 //	status.go     collecting the status of all members
 //	joiner.go     Joiner takes this node through the states that lead to full membership
+//	join.go       the requests that a Joiner sends to the leader
 //	founding.go   starting a new cluster, either empty or from restored data
 //	elastic.go    clusters whose membership follows the nodes that are running
 //

@@ -23,8 +23,9 @@ type Self struct {
 	log       *slog.Logger
 	onRemoved func()
 
-	confirmed atomic.Bool // set by the Joiner when a majority has confirmed the boot number
-	unsettled task.Signal // wakes the Joiner
+	confirmed   atomic.Bool // set by the Joiner when a majority has confirmed the boot number
+	surrendered atomic.Bool // see Joiner.Surrender
+	unsettled   task.Signal // wakes the Joiner
 
 	mu      sync.Mutex // held by update and markLost
 	current atomic.Pointer[membership]
@@ -57,9 +58,11 @@ func NewSelf(ident *identity.Store, address string, log *slog.Logger, onRemoved 
 // and no peer has reported it as outdated since.
 func (s *Self) Confirmed() bool { return s.confirmed.Load() && !s.identity.State().Lost }
 
-// Joining reports whether this node is not Confirmed yet, or is still catching up after joining without
-// data.
-func (s *Self) Joining() bool { return !s.Confirmed() || s.identity.State().Joining }
+// Joining reports whether this node is not Confirmed yet, is still catching up after joining without
+// data, or is about to give up its data.
+func (s *Self) Joining() bool {
+	return !s.Confirmed() || s.identity.State().Joining || s.surrendered.Load()
+}
 
 // IsCopy reports whether the peers have refused this node's data directory because it is a copy of a running
 // member's directory. The refusal does not apply if this process runs at that member's address.
