@@ -87,7 +87,7 @@ func (s Succession) BetterConnected() []Report {
 	for _, r := range s.Reports {
 		linked := s.linkedTo(r)
 		gained := slices.DeleteFunc(slices.Clone(linked), func(id string) bool { return slices.Contains(served, id) })
-		helps := len(linked) >= Majority(s.Voters) && len(linked) > len(served) && len(gained) >= MinCutOff
+		helps := s.hasMajority(r) && len(linked) > len(served) && len(gained) >= MinCutOff
 		if helps && r.votes() && !r.Stalled {
 			better = append(better, r)
 		}
@@ -109,10 +109,16 @@ func (s Succession) linkedTo(voter Report) []string {
 	return slices.Collect(maps.Keys(linked))
 }
 
-// rank sorts eligible successors, best first, and returns them.
+// hasMajority reports whether voter is linked to a majority.
+func (s Succession) hasMajority(voter Report) bool {
+	return len(s.linkedTo(voter)) >= Majority(s.Voters)
+}
+
+// rank sorts eligible successors, best first, and returns them. Voters that are linked to no majority come last.
 func (s Succession) rank(eligible []Report) []Report {
 	slices.SortFunc(eligible, func(a, b Report) int {
 		return cmp.Or(
+			trueFirst(s.hasMajority(a), s.hasMajority(b)),
 			cmp.Compare(s.flaw(a), s.flaw(b)),
 			cmp.Compare(min(b.Applied, s.Applied), min(a.Applied, s.Applied)),
 			cmp.Compare(b.Priority, a.Priority),
