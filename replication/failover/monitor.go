@@ -18,6 +18,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -207,6 +208,9 @@ func (m *Monitor) checkLeader(backoff *election.Backoff, suspected bool) (stillS
 	_, farthest := m.cfg.Raft.VoterRoundTrips()
 	backoff.Transit = electionTrips * farthest
 	if backoff.Due(time.Now(), mine.Term) {
+		if mine.Standing { // Candidates that have split the vote would otherwise try again at the same moment.
+			task.Sleep(m.cfg.Tasks, rand.N(election.FirstPause+backoff.Transit/2))
+		}
 		m.replaceLeader(mine.Term, leader.ID)
 		backoff.Started(time.Now())
 	}
