@@ -106,6 +106,15 @@ func (b *builder) start(n *Node) {
 	if n.replica.Halter.Err() != nil {
 		return
 	}
+	if cause := n.replica.Stranded(); cause != nil {
+		b.log.Error("low disk: cannot restore the snapshot", "error", cause)
+		n.loops.Go(func() {
+			if n.Reserves.AwaitRescue(n.loops) {
+				n.failure.stop.Report(cause)
+			}
+		})
+		return
+	}
 	working, stop := context.WithCancel(n.replica.Halter.Context())
 	context.AfterFunc(n.loops, stop)
 	for _, loop := range b.loops(n) {

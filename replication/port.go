@@ -49,7 +49,8 @@ func (r *Replica) serve() {
 		peer.MethodJoin:             peer.ServeJSON(r.Members.ServeJoin),
 	} {
 		r.port.Handle(method, func(ctx context.Context, from string, req []byte) ([]byte, error) {
-			if !r.raft.Started() {
+			// The leader checks with a hello that a request for a demotion comes from the real member.
+			if !r.raft.Started() || r.Stranded() != nil && method != peer.MethodHello {
 				return nil, fault.New(fault.NoLeader, "this node is starting")
 			}
 			if err := r.Halter.Err(); err != nil && method != peer.MethodInfo && method != peer.MethodRebuild {
@@ -111,7 +112,7 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 	if r.Halter.Err() != nil {
 		return peer.StatusHalted
 	}
-	if !r.raft.Started() {
+	if !r.raft.Started() || r.Stranded() != nil {
 		return peer.StatusStarting
 	}
 	if r.Gossip.AwaitsAdmission(p) {

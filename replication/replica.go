@@ -21,10 +21,12 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/failover"
@@ -71,6 +73,8 @@ type Replica struct {
 	writer   *write.Writer
 	index    *read.Index
 	survivor *read.Survivor
+
+	stranded atomic.Pointer[error] // see Stranded
 
 	tasks *task.Group
 	fatal chan error
@@ -119,10 +123,10 @@ func Open(cfg Config) (_ *Replica, err error) {
 	// Serve before raft restores its snapshot, so that peers learn in the meantime that this node is
 	// starting.
 	r.serve()
-	if err := r.raft.Start(); err != nil {
+	if err := r.startRaft(); err != nil {
 		return nil, err
 	}
-	if r.Halter.Err() == nil {
+	if r.Halter.Err() == nil && r.Stranded() == nil {
 		if err := r.takePart(); err != nil {
 			return nil, err
 		}
@@ -299,8 +303,13 @@ func (r *Replica) wire(reroute task.Signal) {
 func (r *Replica) Refusal() error { return cmp.Or(r.Halter.Err(), r.Self.Removed(), r.Withheld()) }
 
 // Withheld returns an error while this node must not serve reads or writes even if it is the leader, for example
-// while it waits for its peers after a restore from a backup. See membership.Joiner.Withheld.
-func (r *Replica) Withheld() error { return r.joiner.Withheld() }
+// while it waits for its peers after a restore from a backup. See also Stranded and membership.Joiner.Withheld.
+func (r *Replica) Withheld() error {
+	if cause := r.Stranded(); cause != nil {
+		return fault.New(fault.NoLeader, "node %s has no room to restore its snapshot (%v)", r.cfg.ID, cause)
+	}
+	return r.joiner.Withheld()
+}
 
 // Propose appends rec to the log, from any node, and returns its result once this node has
 // applied it. See write.Writer.Propose for its errors.
@@ -339,8 +348,8 @@ func (r *Replica) Leadership() <-chan bool { return r.raft.Leadership.Changes() 
 // Resign demotes this node to a non-voter if it is a transient member of an elastic cluster, that is, a node that
 // is a member only while it runs. A process should call Resign before it stops. See membership.Joiner.Resign.
 func (r *Replica) Resign(ctx context.Context) error {
-	if _, halted := r.Halter.Offset(); halted {
-		return nil // A halted node does not vote anyway.
+	if _, halted := r.Halter.Offset(); halted || r.Stranded() != nil {
+		return nil // Such a node does not vote anyway.
 	}
 	return r.joiner.Resign(ctx)
 }

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"errors"
 
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
@@ -37,6 +38,31 @@ func (r *Replica) prepareRestore() {
 	if err != nil {
 		r.cfg.Logger.Warn("low disk: cannot remove the older snapshots", "error", err)
 	}
+}
+
+// startRaft starts raft. If the disk has no room to restore the snapshot, a member of a cluster starts as Stranded.
+func (r *Replica) startRaft() error {
+	err := r.raft.Start()
+	cause := r.machine.RestoreError()
+	if !space.Lacking(cause) || errors.Is(err, ErrDamaged) || r.Halter.Err() != nil || !r.hasOtherMembers() {
+		return err
+	}
+	r.stranded.Store(&cause)
+	return r.raft.StartWithoutState()
+}
+
+func (r *Replica) hasOtherMembers() bool {
+	return !r.cfg.Alone() || len(r.identity.State().Members) > 1
+}
+
+// Stranded returns the error of the restore if this node had no room for its own snapshot when it started, and
+// otherwise nil. A stranded node serves no data and counts as down. It can only ask the other members whether it may
+// start over, or be opened again.
+func (r *Replica) Stranded() error {
+	if cause := r.stranded.Load(); cause != nil {
+		return *cause
+	}
+	return nil
 }
 
 // Dispensable reports whether this node is a follower that cannot catch up, while a majority of the voters is up to

@@ -19,7 +19,7 @@ import (
 //  1. The node replays its own log, and the cleaner removes what the node can do without.
 //  2. The node deletes its SQL database, which its own snapshot and log can rebuild.
 //  3. The node gives up its vote, deletes all of its data, and joins the cluster again. This requires that a majority
-//     is up to date without the node, and that the cluster's data fits.
+//     is up to date without the node, and that the cluster's data fits (startover.go).
 
 const (
 	// installPatience is how long the cleaner gets to make room for a snapshot.
@@ -28,8 +28,6 @@ const (
 	shortPatience = 3 * time.Second
 	// refusalTime is how long the refusal of a snapshot counts. The leader tries again well within this time.
 	refusalTime = time.Minute
-	// stuckTime is how long a follower must have lacked space, and applied nothing, before it starts over.
-	stuckTime = 15 * time.Second
 )
 
 var (
@@ -145,44 +143,4 @@ func (r *Reserves) footprintOf(ctx context.Context, leader replication.Member) (
 	_, info, _ := r.cfg.Replica.Members.Ask(ctx, leader) // There is no info after an error.
 	bytes = cluster.DecodeInfo(info).DiskFootprint
 	return bytes, bytes > 0
-}
-
-// watchProgress makes a follower start over if that is the only way for it to catch up. It runs until ctx ends.
-func (r *Reserves) watchProgress(ctx context.Context) {
-	var applied uint64
-	for progressed := time.Now(); task.Sleep(ctx, Interval); {
-		if index := r.cfg.Replica.Status().AppliedIndex; index != applied || !r.lacksRoom() {
-			applied, progressed = index, time.Now()
-		}
-		if time.Since(progressed) < stuckTime || r.preparing.Load() || !r.startingOverHelps(ctx) {
-			continue
-		}
-		err := r.cfg.Disk.ReleaseSpare()
-		if err == nil {
-			err = r.cfg.StartOver(ctx)
-		}
-		if err == nil {
-			return
-		}
-		r.cfg.Logger.Warn("low disk: cannot replace the data of this node yet", "error", err)
-		progressed = time.Now()
-	}
-}
-
-// lacksRoom reports whether the disk keeps this node from storing entries, applying them, or receiving a snapshot.
-func (r *Reserves) lacksRoom() bool {
-	if r.cfg.Replica.Applying() {
-		return r.cfg.Store.SQLTransactions().Stats().NoRoom
-	}
-	return !r.cfg.Replica.Installing() && (r.cfg.Disk.Full() || r.refusesSnapshot())
-}
-
-// startingOverHelps reports whether this node's own data is what keeps the cluster's data from fitting, and the cluster
-// can do without it.
-func (r *Reserves) startingOverHelps(ctx context.Context) bool {
-	footprint, known := r.footprintOf(ctx, r.cfg.Replica.Status().Leader)
-	if !known || r.cfg.Store.Offset() == 0 && !r.cfg.Disk.Full() {
-		return false
-	}
-	return footprint+space.Reserve <= r.capacity() && r.cfg.Replica.Dispensable(ctx)
 }

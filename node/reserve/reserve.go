@@ -14,6 +14,7 @@
 //	cleanup.go       freeing disk space
 //	wal.go           truncating the WAL of SQLite before a snapshot
 //	catchup.go       finding room on a follower that is behind
+//	startover.go     replacing the data of a follower that finds no room
 //	reclaim.go       returning the space of deleted SQL rows
 package reserve
 

@@ -138,7 +138,13 @@ func New(cfg Config) *Raft {
 }
 
 // Start restores the newest snapshot and starts raft.
-func (r *Raft) Start() (err error) {
+func (r *Raft) Start() error { return r.start(true) }
+
+// StartWithoutState starts raft after Start has failed to restore the snapshot, so that the configuration can be read.
+// Raft believes that the snapshot is restored, so this node must neither accept raft's connections nor be confirmed.
+func (r *Raft) StartWithoutState() error { return r.start(false) }
+
+func (r *Raft) start(restore bool) (err error) {
 	timeouts, store := r.cfg.Timeouts, r.cfg.Storage
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.ID)
@@ -154,6 +160,7 @@ func (r *Raft) Start() (err error) {
 	c.SnapshotInterval = Forever
 	c.TrailingLogs = r.cfg.TrailingLogs
 	c.ShutdownOnRemove = false
+	c.NoSnapshotRestoreOnStart = !restore
 	c.NoLegacyTelemetry = true
 	log := raftLog{store.Log, r.sendAhead, r.hides, r.FirstNeeded}
 	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}

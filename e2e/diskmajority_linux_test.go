@@ -1,0 +1,189 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/wan"
+)
+
+// These are the messages that a node logs when it installs a snapshot, and when it deletes its SQL database for it.
+const (
+	installMessage = "dropped the data in memory to install a snapshot"
+	vacateMessage  = "deleting the SQL database"
+)
+
+// startLedByFirst starts three nodes with a short log, and makes the first node the leader.
+func (c *diskCluster) startLedByFirst() (leader, other, late *Process) {
+	for _, p := range c.nodes {
+		p.environ = []string{"RAFT_LOG_MAX_BYTES=16777216"}
+	}
+	c.start()
+	c.lead(c.nodes[0])
+	return c.nodes[0], c.nodes[1], c.nodes[2]
+}
+
+func (c *diskCluster) lead(p *Process) {
+	p.command("cluster", "lead", p.ID, "--endpoints", p.URL)
+	c.target = p
+}
+
+// resumeWith starts p, which the cluster needs for a majority, and writes through each running node.
+func (c *diskCluster) resumeWith(p *Process) {
+	others := c.Up()
+	c.launch(p)
+	for _, through := range append(others, p) {
+		c.phase("write through "+through.ID, func() {
+			c.within(c.patience, "a write through "+through.ID, func() error {
+				_, _, err := through.Set(requestContext(c.t), "resumed", through.ID)
+				return err
+			})
+		})
+	}
+	c.awaitEqual()
+	if c.gauges[p].rebuilt.Load() {
+		c.t.Errorf("%s has given up its data", p.ID)
+	}
+}
+
+func (c *diskCluster) awaitLog(p *Process, message string) {
+	c.t.Helper()
+	c.within(c.patience, fmt.Sprintf("%s to log %q", p.ID, message), func() error {
+		if !p.log.contains(message) {
+			return errNotYet
+		}
+		return nil
+	})
+}
+
+// TestDiskOfNeededVoter checks that a voter with a short disk installs a snapshot while no write can commit without
+// it. With the larger table, the voter has to delete its SQL database first.
+func TestDiskOfNeededVoter(t *testing.T) {
+	for name, data := range map[string]int{"fits": 100, "vacates": 350} {
+		t.Run(name, func(t *testing.T) {
+			c, rows := newTmpfsCluster(t, 3, 3000), bulkRows("data")
+			leader, _, late := c.startLedByFirst()
+			c.load(rows, data)
+			c.awaitEqual()
+			c.backUp(late, nil)
+			late.stop()
+			c.down[late] = true
+			late.resizeDisk(late.diskUsed() + 340)
+			c.overwrite(rows, bulkBatch)
+			c.turnLogOver()
+			c.kill(leader)
+			c.resumeWith(late)
+			c.awaitLog(late, installMessage)
+		})
+	}
+}
+
+// TestDiskReplayMakesRoom checks that a restarted voter replays its own log to make room for a snapshot. Its disk is
+// filled with the history of the stream, whose files only a new snapshot of its own can free.
+func TestDiskReplayMakesRoom(t *testing.T) {
+	c, values := newTmpfsCluster(t, 3, 4000), bulkKeys("data")
+	leader, _, late := c.startLedByFirst()
+	c.load(values, 150)
+	c.awaitEqual()
+	c.backUp(late, nil)
+	c.awaitEqual() // The checksum is an entry after the snapshot.
+	c.kill(late)
+	late.resizeDisk(late.diskUsed() + 260)
+	c.turnLogOver()
+	c.kill(leader)
+	c.resumeWith(late)
+}
+
+// TestDiskReplayBeatsThinLink checks that a voter that has missed slow statements gets them as entries. A snapshot
+// would take a minute on its link, during which the cluster could not write.
+func TestDiskReplayBeatsThinLink(t *testing.T) {
+	c := newTmpfsCluster(t, 3, 2000)
+	network := c.separate(wan.Shape{})
+	_, other, late := c.startLedByFirst()
+	c.load(bulkRows("data"), 120)
+	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS counts(n)"))
+	c.awaitEqual()
+	c.kill(late)
+	slow := bulkSQL(`INSERT INTO counts WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000000)
+		SELECT count(*) FROM n`)
+	slow.header = http.Header{"Kiss-Statement-Timeout": {"60000"}}
+	for began := time.Now(); time.Since(began) < 30*time.Second; {
+		c.write(slow)
+	}
+	c.backUp(c.Leader(), nil)
+	network.SetShape(wan.Shape{BitsPerSecond: 20e6})
+	c.kill(other)
+	c.patience *= 2
+	c.resumeWith(late)
+	if late.log.contains(installMessage) {
+		t.Errorf("%s has received a snapshot, although the log has its entries", late.ID)
+	}
+}
+
+// outgrow leaves the third node behind with a disk that can hold the cluster's snapshot, but cannot restore it.
+func (c *diskCluster) outgrow() (small *Process) {
+	c.nodes[2].resizeDisk(600)
+	leader, other, small := c.startLedByFirst()
+	rows := bulkRows("data")
+	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS kept AS SELECT 1 a"))
+	c.load(rows, 20)
+	c.awaitEqual()
+	c.kill(small)
+	c.load(rows, 350)
+	c.turnLogOver()
+	// The restart ends the old leader's pending message, so that the small node replays its log only for the snapshot.
+	c.kill(leader)
+	c.launch(leader)
+	c.WaitReady()
+	c.lead(other)
+	c.launch(small)
+	return small
+}
+
+// TestDiskRefusesOversizedSnapshot checks that a follower keeps its data if it could not restore the leader's snapshot.
+func TestDiskRefusesOversizedSnapshot(t *testing.T) {
+	c := newTmpfsCluster(t, 3, 3000)
+	small := c.outgrow()
+	c.awaitLog(small, "refusing the leader's snapshot")
+	if small.log.contains(vacateMessage) {
+		t.Fatalf("%s has deleted its database", small.ID)
+	}
+	c.write(bulkSQL("DROP TABLE IF EXISTS data"))
+	c.phase("recover", c.awaitEqual)
+}
+
+// TestDiskStrandedNodeRecovers upgrades only a node that release 0.6.0 has left with a snapshot that it cannot
+// restore. It also needs -release.
+func TestDiskStrandedNodeRecovers(t *testing.T) {
+	for _, remedy := range []string{"drop", "enlarge"} {
+		t.Run(remedy, func(t *testing.T) {
+			c, before := newTmpfsCluster(t, 3, 3000), buildCommit(t, "fb9f638")
+			current := c.nodes[0].args[0]
+			for _, p := range c.nodes {
+				p.args[0] = before.program()
+			}
+			small := c.outgrow()
+			c.awaitLog(small, "failed to restore snapshot")
+			c.kill(small)
+			small.args[0] = current
+			c.launch(small)
+			waitReadyz(t, small.Client, false, "has no room to restore its snapshot")
+			_, _, err := small.Get(requestContext(t), "padding0", "")
+			if f, ok := errors.AsType[*Failure](err); !ok || f.Status != http.StatusServiceUnavailable {
+				t.Errorf("a read on a node without data returned %v", err)
+			}
+			if remedy == "drop" {
+				c.write(bulkSQL("DROP TABLE IF EXISTS data"))
+			} else {
+				small.resizeDisk(3000)
+			}
+			c.phase("recover", c.awaitEqual)
+			if remedy == "enlarge" && c.gauges[small].rebuilt.Load() {
+				t.Errorf("%s has given up its data without need", small.ID)
+			}
+		})
+	}
+}
