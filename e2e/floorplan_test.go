@@ -149,6 +149,7 @@ var floorPlan = map[string][]string{
 	},
 	"node/cluster": {
 		"fsm", "internal/durable", "internal/fault", "internal/space", "internal/task", "node/backup", "replication",
+		"replication/election",
 	},
 	"node/host": {"internal/durable", "internal/fault", "internal/space"},
 	"node/integrity": {

@@ -164,44 +164,26 @@ var errRoomUnknown = fault.New(fault.InsufficientStorage,
 // roomIsOpen reports whether the result of checkRoom could still change. A refusal is not final while a member is
 // freeing space. After a member was short of space, the absence of a refusal counts only if a majority has answered.
 func roomIsOpen(members []replication.MemberStatus, refusal *fault.Error, short bool) bool {
-	voters, answered, waiting := 0, 0, false
-	for _, m := range members {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		if m.Reachable {
-			answered++
-		}
-		waiting = waiting || cluster.DecodeInfo(m.Info).SQLAwaitsRoom
-	}
+	voters := cluster.VotersOf(members)
 	if refusal != nil {
-		return waiting
+		return slices.ContainsFunc(voters, func(v cluster.Voter) bool { return v.SQLAwaitsRoom })
 	}
-	return short && answered <= voters/2
+	return short && !voters.MajorityIsReachable()
 }
 
 // checkRoom returns an error if the leader lacks the disk space for the running SQL. It also returns an error if
 // other voters lack that space, and the remaining reachable voters are not a majority.
 func checkRoom(members []replication.MemberStatus) *fault.Error {
-	var full []string
-	voters, able := 0, 0
-	for _, m := range members {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		if i := cluster.DecodeInfo(m.Info); i.SQLNoRoom || i.SQLAwaitsRoom {
-			if m.Role == "leader" {
-				return fault.New(fault.InsufficientStorage,
-					"the statement does not fit on the disk of the leader: use a larger disk for %s", m.ID)
-			}
-			full = append(full, m.ID)
-		} else if m.Reachable {
-			able++
+	voters := cluster.VotersOf(members)
+	lacksRoom := func(v cluster.Voter) bool { return v.SQLNoRoom || v.SQLAwaitsRoom }
+	for _, v := range voters {
+		if v.Leads && lacksRoom(v) {
+			return fault.New(fault.InsufficientStorage,
+				"the statement does not fit on the disk of the leader: use a larger disk for %s", v.ID)
 		}
 	}
-	if len(full) == 0 || able > voters/2 {
+	full := voters.IDs(lacksRoom)
+	if len(full) == 0 || voters.Majority(func(v cluster.Voter) bool { return !lacksRoom(v) }) {
 		return nil
 	}
 	return fault.New(fault.InsufficientStorage, "the statement does not fit on the disks of a majority of the voters: "+

@@ -212,14 +212,5 @@ func staysNonVoter(s replication.Status, configured bool) bool {
 // othersHaveQuorum reports whether a majority of the voters is reachable without node
 // self.
 func othersHaveQuorum(members []replication.MemberStatus, self string) bool {
-	voters, reachable := 0, 0
-	for _, m := range members {
-		if m.Voter {
-			voters++
-			if m.ID != self && m.Reachable {
-				reachable++
-			}
-		}
-	}
-	return reachable > voters/2
+	return cluster.VotersOf(members).Majority(func(v cluster.Voter) bool { return v.ID != self })
 }

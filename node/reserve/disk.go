@@ -13,7 +13,6 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/node/host"
-	"github.com/kissvdb/kissvdb/replication"
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
@@ -32,26 +31,19 @@ type voterDisks struct {
 	near  atomic.Bool  // whether the state of a voter could change before the next periodic poll
 }
 
-func (v *voterDisks) update(members []replication.MemberStatus) {
-	var states []space.State
-	voters, near := 0, false
-	for _, m := range members {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		if i := cluster.DecodeInfo(m.Info); m.Reachable {
-			states = append(states, i.DiskState)
-			near = near || i.DiskNear
+func (d *voterDisks) update(voters cluster.Voters) {
+	d.state.Store(int64(majorityState(voters)))
+	d.near.Store(slices.ContainsFunc(voters, func(v cluster.Voter) bool { return v.DiskNear }))
+}
+
+// majorityState returns the best state that a majority of the voters has, or space.Ample if no majority has answered.
+func majorityState(voters cluster.Voters) space.State {
+	for state := space.Ample; state <= space.Low; state++ {
+		if voters.Majority(func(v cluster.Voter) bool { return v.DiskState <= state }) {
+			return state
 		}
 	}
-	slices.Sort(states)
-	state := space.Ample
-	if len(states) > voters/2 {
-		state = states[voters/2]
-	}
-	v.state.Store(int64(state))
-	v.near.Store(near)
+	return space.Ample
 }
 
 // AwaitRoom is called on the leader before Admit. It delays an entry while this node, or the voters without which there

@@ -70,56 +70,43 @@ func (r *refusals) admit(urgency write.Urgency) error {
 // It refuses no writes for lack of disk space while it cannot reach a majority, as right after a restart.
 // No write can be confirmed then anyway, and the unreachable members may have space.
 func (r *refusals) update(members []replication.MemberStatus, self string) {
-	var voters, reachable, withSpace, writable, appending int
-	var diskShort, diskUse, memoryShort string
-	for _, m := range members {
-		i := cluster.DecodeInfo(m.Info)
-		if i.MemoryLow != "" {
-			memoryShort = m.ID + i.MemoryLow + MemoryParts(i.MemoryParts).explain()
-		}
-		if !m.Voter {
-			continue
-		}
-		voters++
-		if i.DiskLow && (diskShort == "" || m.ID == self) {
-			diskShort = fmt.Sprintf("%s has %d MiB free on its disk and keeps %d MiB in reserve",
-				m.ID, i.DiskFree>>20, max(i.DiskReserve, space.Reserve)>>20)
-			diskUse = ": delete data"
-			if i.DiskUse != "" {
-				diskUse = "; " + i.DiskUse
-			}
-		}
-		if !m.Reachable {
-			continue
-		}
-		reachable++
-		if !i.DiskLow {
-			withSpace++
-		}
-		if !i.DiskFull {
-			writable++
-		}
-		if i.DiskFree >= space.ForEntries || !i.DiskFull {
-			appending++
-		}
-	}
 	var growing, freeing, ending *fault.Error
-	if memoryShort != "" {
-		growing = fault.New(fault.InsufficientStorage, "%s", memoryShort)
-	}
-	if diskShort != "" && reachable > voters/2 && withSpace <= voters/2 {
-		growing = fault.New(fault.InsufficientStorage, "%s%s, or give it a larger disk", diskShort, diskUse)
-		if writable <= voters/2 {
-			freeing = fault.New(fault.InsufficientStorage,
-				"%s, and is too full even for deletes: give it a larger disk", diskShort)
+	for _, m := range members {
+		if i := cluster.DecodeInfo(m.Info); i.MemoryLow != "" {
+			growing = fault.New(fault.InsufficientStorage, "%s%s%s", m.ID, i.MemoryLow, MemoryParts(i.MemoryParts).explain())
 		}
-		if appending <= voters/2 {
+	}
+	voters := cluster.VotersOf(members)
+	if voters.MajorityIsReachable() && !voters.Majority(func(v cluster.Voter) bool { return !v.DiskLow }) {
+		shortage, advice := describeLowDisk(voters, self)
+		growing = fault.New(fault.InsufficientStorage, "%s%s, or give it a larger disk", shortage, advice)
+		if !voters.Majority(func(v cluster.Voter) bool { return !v.DiskFull }) {
+			freeing = fault.New(fault.InsufficientStorage,
+				"%s, and is too full even for deletes: give it a larger disk", shortage)
+		}
+		if !voters.Majority(func(v cluster.Voter) bool { return !v.DiskFull || v.DiskFree >= space.ForEntries }) {
 			ending = freeing
 		}
 	}
 	r[write.Growing].Store(growing)
 	r[write.Freeing].Store(freeing)
 	r[write.Ending].Store(ending)
+}
+
+// describeLowDisk describes one of the voters whose disk is low, preferably the voter with the id self.
+func describeLowDisk(voters cluster.Voters, self string) (shortage, advice string) {
+	var low cluster.Voter
+	for _, v := range voters {
+		if v.DiskLow && (!low.DiskLow || v.ID == self) {
+			low = v
+		}
+	}
+	shortage = fmt.Sprintf("%s has %d MiB free on its disk and keeps %d MiB in reserve",
+		low.ID, low.DiskFree>>20, max(low.DiskReserve, space.Reserve)>>20)
+	if low.DiskUse == "" {
+		return shortage, ": delete data"
+	}
+	return shortage, "; " + low.DiskUse
 }
 
 // Config holds the dependencies of Reserves.
@@ -177,7 +164,7 @@ func (r *Reserves) Admit(urgency write.Urgency) error { return r.refusals.admit(
 // decide derives from the members' reports which writes wait and which are refused.
 func (r *Reserves) decide(members []replication.MemberStatus) {
 	r.refusals.update(members, r.cfg.Members.Self())
-	r.voters.update(members)
+	r.voters.update(cluster.VotersOf(members))
 }
 
 // Pace is called on the leader with the size of each entry, by one goroutine. It delays the entry if writes would
