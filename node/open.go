@@ -316,6 +316,7 @@ func (b *builder) info() []byte {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()
 		i.DiskUse, i.DiskFootprint = n.Reserves.DiskUse()
+		i.DiskTight = n.Reserves.DiskIsTight()
 		i.StaleMS = n.Staleness().Milliseconds()
 	}
 	return i.Encode()

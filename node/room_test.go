@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -113,6 +114,28 @@ func TestCommitEndsTheWaitForRoom(t *testing.T) {
 	defer cancel()
 	if err := followers[0].fsm.WaitOffset(ctx, leader.Offset()); err != nil {
 		t.Errorf("the follower has not applied the statement: %v", err)
+	}
+}
+
+// TestLeaderThatDelaysWritesHandsOver lets the disk of each leader in turn fall below its reserve, while a backup keeps
+// the cleaner from giving up. The leadership must move, but not back to a node whose disk has just been short.
+func TestLeaderThatDelaysWritesHandsOver(t *testing.T) {
+	t.Parallel()
+	leader, others := openRoomCluster(t)
+	for len(others) > 0 {
+		defer leader.fillDuringBackup(t)()
+		leader.free.Store(200 << 20)
+		var next int
+		testenv.Eventually(t, "a node that has not led yet takes over", func() bool {
+			next = slices.IndexFunc(others, func(n *roomNode) bool { return n.Members.Leads() })
+			return next >= 0
+		})
+		if warning := leader.Reserves.DiskHealth().Warning; strings.Contains(warning, "only writes that free space") {
+			t.Fatalf("the leader has stayed until its disk refused writes: %s", warning)
+		}
+		leader.free.Store(1 << 40)
+		leader = others[next]
+		others = slices.Delete(others, next, next+1)
 	}
 }
 

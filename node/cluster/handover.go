@@ -11,11 +11,11 @@ func Rank(info []byte) (priority int, unfit bool) {
 
 // HandOver transfers the leadership to the best voter that is up to date, reaches all members that this node
 // reaches, has enough disk space and has no damaged files. If there is no such voter, this node remains the leader.
-func (ms *Members) HandOver(ctx context.Context, reason string) { ms.handOver(ctx, nil, reason) }
+func (ms *Members) HandOver(ctx context.Context, reason string) { ms.HandOverAmong(ctx, nil, reason) }
 
-// handOver is like HandOver, but considers only the voters in among, unless among is empty. It returns the id of the
+// HandOverAmong is like HandOver, but considers only the voters in among, unless among is empty. It returns the id of the
 // voter that it has asked to take over, or "".
-func (ms *Members) handOver(ctx context.Context, among []string, reason string) string {
+func (ms *Members) HandOverAmong(ctx context.Context, among []string, reason string) string {
 	ctx, cancel := ms.WithTimeout(ctx)
 	defer cancel()
 	to, err := ms.replica.HandOver(ctx, among)

@@ -48,6 +48,8 @@ type Info struct {
 	DiskFree uint64 `json:"disk_free,omitempty"`
 	// DiskState says whether writes must wait while the member frees disk space.
 	DiskState space.State `json:"disk_state,omitempty"`
+	// DiskTight is true if DiskState has not been space.Ample throughout the last minute.
+	DiskTight bool `json:"disk_tight,omitempty"`
 	// DiskNear is true if DiskState could change within a second.
 	DiskNear bool `json:"disk_near,omitempty"`
 	// DiskReserve is the free disk space below which the member refuses writes. It is zero before version 0.6.
@@ -98,3 +100,6 @@ func (i *Info) newestChecksum() *fsm.Checksum {
 }
 
 func (i *Info) canLead() bool { return !i.DiskLow && !i.Damaged }
+
+// AtEase reports whether the member could lead without delaying writes for its disk, as far as its recent past shows.
+func (i *Info) AtEase() bool { return i.canLead() && i.DiskState == space.Ample && !i.DiskTight }

@@ -68,7 +68,7 @@ func (c *contest) winners(members []replication.MemberStatus, applied uint64, no
 			c.contenders[m.ID] = &contender{}
 		}
 		info := DecodeInfo(m.Info)
-		fit := m.Voter && m.Reachable && m.Applied >= applied && info.canLead() && info.MemoryLow == ""
+		fit := m.Voter && m.Reachable && m.Applied >= applied && info.AtEase() && info.MemoryLow == ""
 		// m.Start is zero if the member runs an older version. Such a member is never chosen, because it could
 		// not hand the leadership back.
 		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > c.priority {
@@ -109,7 +109,7 @@ func (ms *Members) FollowPriorities(ctx context.Context, priority int) {
 		if len(winners) == 0 || !ms.Leads() || ms.replica.Members.Appointed() {
 			continue
 		}
-		if id := ms.handOver(ctx, winners, "higher CLUSTER_PRIORITY"); id != "" {
+		if id := ms.HandOverAmong(ctx, winners, "higher CLUSTER_PRIORITY"); id != "" {
 			c.handedOver(id, time.Now())
 		}
 	}

@@ -11,6 +11,7 @@
 //	pace.go          slowing writes down while memory is short
 //	caches.go        the limits of the caches
 //	disk.go          reporting on the disk, and making writes wait while space is freed
+//	handover.go      leaving the leadership to a voter with more disk space
 //	cleanup.go       freeing disk space
 //	wal.go           truncating the WAL of SQLite before a snapshot
 //	catchup.go       finding room on a follower that is behind
@@ -141,6 +142,7 @@ type Reserves struct {
 	parts    atomic.Pointer[MemoryParts] // nil before the first measurement
 
 	disk      diskReport
+	history   diskHistory
 	voters    voterDisks
 	nearLimit task.Signal  // wakes react when a write arrives while a disk may be about to run short
 	preparing atomic.Bool  // true during PrepareInstall
@@ -195,10 +197,8 @@ func (r *Reserves) Run(ctx context.Context) {
 		r.caches.balance()
 		parts := r.sources.measure(r.cfg.Memory.Total())
 		r.parts.Store(&parts)
+		r.leaveShortDisk(ctx)
 		low, leads := r.cfg.Disk.State() == space.Low, r.cfg.Members.Leads()
-		if low && leads {
-			r.cfg.Members.HandOver(ctx, "low disk")
-		}
 		// Only the leader and nodes with a low disk poll the members. On other nodes the list stays empty, which
 		// makes update clear all refusals.
 		var members []replication.MemberStatus
