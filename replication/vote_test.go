@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
@@ -77,12 +78,12 @@ func TestVoteOutlivesRestart(t *testing.T) {
 func TestHalfStoredVoteIsNotGranted(t *testing.T) {
 	t.Parallel()
 	var stalling atomic.Bool
-	stalled := make(chan struct{}, 2)
+	stalled := task.NewSignal()
 	c := startCluster(t, 2, func(cfg *Config) {
 		longTimeout(cfg)
 		cfg.Failpoint = beforeAppend(func() {
 			if stalling.Load() && cfg.ID == "n1" {
-				stalled <- struct{}{}
+				stalled.Notify()
 				<-t.Context().Done()
 			}
 		})
