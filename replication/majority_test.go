@@ -234,3 +234,35 @@ func TestSurrenderPrecedesDiscard(t *testing.T) {
 		}
 	})
 }
+
+// TestVoterWithRoomAgainIsNotBackedOff frees the disk of a needed voter just after it has refused an entry once more.
+func TestVoterWithRoomAgainIsNotBackedOff(t *testing.T) {
+	var full atomic.Bool
+	var refused chan struct{}
+	tune := func(cfg *Config) {
+		cfg.Disk.Full = func() bool {
+			if !full.Load() {
+				return false
+			}
+			refused <- struct{}{}
+			return true
+		}
+	}
+	simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
+		n1 := c.nodes["n1"]
+		c.crash("n2")
+		c.writeEntries("n3", 1)
+		committed := n1.Status().CommitIndex
+		refused = make(chan struct{}) // Simulated time passes only beside channels that were made within the simulation.
+		full.Store(true)
+		go func() { _, _ = n1.Propose(t.Context(), []byte("waits")) }()
+		for range 20 {
+			<-refused
+		}
+		if now := n1.Status().CommitIndex; now != committed {
+			t.Errorf("entry %d is committed, although only the leader has it", now)
+		}
+		full.Store(false)
+		c.expectWrites("n1", "n3")
+	})
+}

@@ -37,7 +37,8 @@
 //     TestEntryIsSentWhileTheLeaderWrites). Pipelining is disabled, because it can block after a follower has
 //     rejected entries.
 //  5. After failed calls to a follower, the leader backs off for up to 10 s (transport.waitReachable;
-//     TestPeerThatWasDownIsNotBackedOff).
+//     TestPeerThatWasDownIsNotBackedOff). A success without entries ends the backoff, and leaves the follower's
+//     progress as it was (transport.AppendEntries; TestVoterWithRoomAgainIsNotBackedOff).
 //  6. TimeoutNow makes a follower a candidate without a pre-vote, but a candidate ignores it. A
 //     RequestVote with LeadershipTransfer and an empty log raises the term and is refused
 //     (campaign.go; TestCrashedLeadersAreReplaced, TestLoserOfAnElectionTakesOver).

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
@@ -242,10 +243,22 @@ func (t *transport) AppendEntries(
 		t.followers.answered(id, args.Term, 0, 0, newest)
 		t.prepareIfEmpty(id, args.Term, resp)
 	case t.ctx.Err() == nil:
-		t.followers.failed(id, args.Term, err)
+		failures := t.followers.failed(id, args.Term, err)
+		if failures > quickRetries && err.Error() == errNoRoom.Error() && task.Sleep(t.ctx, roomRetry) {
+			// Raft's backoff ends only with a success, so report that the member has stored an empty message.
+			args.Entries = nil
+			*resp = raft.AppendEntriesResponse{Term: args.Term, Success: true}
+			return nil
+		}
 	}
 	return err
 }
+
+// A member without room gets quickRetries attempts with raft's backoff, and then one attempt per roomRetry.
+const (
+	quickRetries = 9
+	roomRetry    = 3 * time.Second
+)
 
 // InstallSnapshot implements raft.Transport.
 func (t *transport) InstallSnapshot(
