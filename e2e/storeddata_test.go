@@ -42,6 +42,8 @@ type storedData struct {
 //     log, a temporary table, and writes that only record format 8 and later refuse.
 //   - format-5 was written by commit 3d27cda. It has stamps, schedules, an aborted statement, statistics, a random
 //     row id, and an INSERT that missed a row because it ran with the plan for earlier parameters.
+//   - format-6 was written by commit fb9f638. It has the entry that founds a cluster with record format 13, a partial
+//     index that fits only some parameters of a statement, and an update through a view.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	samples, err := filepath.Glob(*stored)
