@@ -57,9 +57,10 @@ func (r *Raft) Relay(ctx context.Context, id string, last session.Position) bool
 		return false
 	}
 	var resp raft.AppendEntriesResponse
-	err := r.core.await(ctx, func() error {
+	send := func() error {
 		return r.transport.NetworkTransport.AppendEntries(raft.ServerID(id), r.addressOf(id), req, &resp)
-	})
+	}
+	err := r.core.await(ctx, func() error { return pastDeadConnections(send) })
 	return err == nil && resp.Success
 }
 

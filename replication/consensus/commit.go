@@ -147,14 +147,10 @@ func (s *commits) notify(committed uint64) (pending bool) {
 		}
 		c := Commit{Leader: self, Term: term, At: session.Position{Index: index, Term: l.Term}}
 		s.tasks.Go(func() {
-			// Retry, because the pooled connections may be dead, for example after the member has
-			// restarted. If all attempts fail, raft sends the commit index later.
-			for range maxPool + 1 {
-				var resp raft.AppendEntriesResponse
-				if s.transport.NetworkTransport.AppendEntries(id, member.Address, c.message(), &resp) == nil {
-					return
-				}
-			}
+			// After an error, raft sends the commit index later.
+			_ = pastDeadConnections(func() error {
+				return s.transport.NetworkTransport.AppendEntries(id, member.Address, c.message(), &raft.AppendEntriesResponse{})
+			})
 		})
 	}
 	return pending

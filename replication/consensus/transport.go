@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -311,7 +312,7 @@ func (t *transport) RequestVote(
 		return ErrNotConfirmed
 	}
 	t.failpoint.Pass(failpoint.Point{Name: failpoint.VoteRequested, Term: args.Term, Peer: string(id)})
-	err := t.NetworkTransport.RequestVote(id, target, args, resp)
+	err := pastDeadConnections(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 	if err == nil && resp.Granted {
 		t.failpoint.Pass(failpoint.Point{Name: failpoint.VoteGranted, Term: args.Term, Peer: string(id)})
 	}
@@ -325,5 +326,16 @@ func (t *transport) RequestPreVote(
 	if !t.confirmed() {
 		return ErrNotConfirmed
 	}
-	return t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	return pastDeadConnections(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
+
+// pastDeadConnections repeats a failed call that is safe to repeat, until it has used a new connection. The pooled
+// connections to a member are all dead after that member has restarted. A call that has timed out is not repeated.
+func pastDeadConnections(call func() error) (err error) {
+	for range maxPool + 1 {
+		if err = call(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
+	return err
 }

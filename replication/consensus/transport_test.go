@@ -138,6 +138,22 @@ func TestNoVotesBeforeConfirmation(t *testing.T) {
 	}
 }
 
+// TestVoteAfterRestart checks that a dead connection in the pool does not cost an election.
+func TestVoteAfterRestart(t *testing.T) {
+	from, to := transportPair(t, true)
+	for range 2 {
+		go func() {
+			rpc := <-to.Consumer()
+			rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
+		}()
+		var vote raft.RequestVoteResponse
+		if err := from.RequestVote("n2", to.LocalAddr(), &raft.RequestVoteRequest{Term: 9}, &vote); err != nil || !vote.Granted {
+			t.Fatalf("%+v, %v", vote, err)
+		}
+		to.port.Disconnect("n1")
+	}
+}
+
 // TestStalledInstallIsCutOff checks that a leader that stops in the middle of sending a snapshot does not
 // block the follower's main loop.
 func TestStalledInstallIsCutOff(t *testing.T) {
