@@ -249,7 +249,7 @@ func (r *Replica) wire(reroute task.Signal) {
 		Progress: r.progressOf, Tasks: r.tasks, Logger: log,
 	}
 	r.handover = failover.NewHandover(elections)
-	r.monitor = failover.NewMonitor(elections)
+	r.monitor = failover.NewMonitor(elections, r.handover)
 
 	members := &membership.Config{
 		Settings: cfg.Cluster, ID: cfg.ID, Address: r.port.Address(), Timeouts: cfg.Timeouts,

@@ -12,7 +12,16 @@ import (
 // through all other nodes fail. It notices this because the voters' pings, which are due about once a second, stay away.
 
 // Pinged must be called whenever the member with the given id calls peer.MethodTerm. It does not block.
-func (h *Handover) Pinged(id string) { h.callers.Store(id, struct{}{}) }
+func (h *Handover) Pinged(id string) {
+	h.callers.Store(id, struct{}{})
+	h.deafAt.Store(nil)
+}
+
+// deaf reports whether this node has handed over because it could not be called, and has not been called since.
+func (h *Handover) deaf() bool {
+	messages := h.deafAt.Load()
+	return messages != nil && *messages == h.cfg.Raft.LeaderMessages()
+}
 
 // WatchCallers transfers the leadership whenever this node leads, but several voters cannot reach it and another voter
 // could serve them. It returns when Config.Tasks ends.
@@ -47,6 +56,7 @@ func (h *Handover) toBetterConnected() {
 			return
 		}
 		h.cfg.Logger.Warn("other voters cannot connect to this node: handing over leadership", "to", next.ID)
+		h.deafAt.Store(new(h.cfg.Raft.LeaderMessages()))
 		if err := h.cfg.Raft.Transfer(h.cfg.Tasks, next.ID); err != nil {
 			h.cfg.Logger.Warn("leadership could not be handed over", "to", next.ID, "error", err)
 		}

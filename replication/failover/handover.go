@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,6 +33,8 @@ const (
 type Handover struct {
 	cfg     *Config
 	callers sync.Map // the set of the ids of the members that have pinged this node since WatchCallers last looked
+	// deafAt holds Raft.LeaderMessages as of a handover by WatchCallers. It is nil once a member has pinged this node.
+	deafAt atomic.Pointer[uint64]
 }
 
 // NewHandover returns a Handover.

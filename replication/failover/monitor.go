@@ -70,7 +70,8 @@ const (
 // failed. The Monitor decides only when an election begins and leaves the voting to raft, so a wrong decision can
 // cause a delay but cannot violate safety. Its methods are safe for concurrent use.
 type Monitor struct {
-	cfg *Config
+	cfg      *Config
+	handover *Handover
 
 	silent    atomic.Uint64 // the term whose leader has gone silent, or 0
 	pinging   atomic.Bool   // whether a ping to the leader is in flight
@@ -80,8 +81,8 @@ type Monitor struct {
 }
 
 // NewMonitor returns a Monitor, which does nothing until Run.
-func NewMonitor(cfg *Config) *Monitor {
-	return &Monitor{cfg: cfg, suspected: task.NewSignal(), eligible: task.NewSignal()}
+func NewMonitor(cfg *Config, handover *Handover) *Monitor {
+	return &Monitor{cfg: cfg, handover: handover, suspected: task.NewSignal(), eligible: task.NewSignal()}
 }
 
 // ConnectionEnded must be called whenever a connection with the given node ends. It does not block.
@@ -129,7 +130,8 @@ func (m *Monitor) Run() {
 		case <-tick.C:
 			heard = m.watchSilence(&watch, heard)
 		}
-		if m.CanStand() {
+		// A deaf node would only have to hand over again. If no other voter can win, raft's own timer elects it.
+		if m.CanStand() && !m.handover.deaf() {
 			suspected = m.checkLeader(&backoff, suspected)
 		}
 	}
