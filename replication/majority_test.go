@@ -235,34 +235,89 @@ func TestSurrenderPrecedesDiscard(t *testing.T) {
 	})
 }
 
-// TestVoterWithRoomAgainIsNotBackedOff frees the disk of a needed voter just after it has refused an entry once more.
+// TestVoterWithRoomAgainIsNotBackedOff frees the disk of a needed voter just after it has refused entries or a
+// snapshot for the twentieth time.
 func TestVoterWithRoomAgainIsNotBackedOff(t *testing.T) {
-	var full atomic.Bool
-	var refused chan struct{}
-	tune := func(cfg *Config) {
-		cfg.Disk.Full = func() bool {
-			if !full.Load() {
-				return false
+	for _, lacks := range []string{"entries", "snapshot"} {
+		t.Run(lacks, func(t *testing.T) {
+			tune := func(cfg *Config) { cfg.Retention.TrailingLogs = 1 }
+			simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
+				const refusals = 20
+				var attempts atomic.Int32
+				refused := make(chan struct{})
+				full := func() bool {
+					if attempts.Add(1) > refusals {
+						return false
+					}
+					refused <- struct{}{}
+					return true
+				}
+				if lacks == "snapshot" {
+					c.outrun(1)
+					c.start("n3", refuseSnapshotsWhile(full))
+				} else {
+					c.crash("n3")
+					c.writeEntries("n1", 1)
+					c.start("n3", func(cfg *Config) { cfg.Disk.Full = full })
+				}
+				<-refused
+				c.crash("n2")
+				n1 := c.nodes["n1"]
+				committed := n1.Status().CommitIndex
+				go func() { _, _ = n1.Propose(t.Context(), []byte("waits")) }()
+				for range refusals - 1 {
+					<-refused
+				}
+				if now := n1.Status().CommitIndex; now != committed {
+					t.Errorf("entry %d is committed, although only the leader has it", now)
+				}
+				c.expectWrites("n1", "n3")
+			})
+		})
+	}
+}
+
+func refuseSnapshotsWhile(full func() bool) func(*Config) {
+	return func(cfg *Config) {
+		withFreeSpace(200 << 20)(cfg)
+		cfg.Disk.PrepareInstall = func(context.Context, Member, int64) error {
+			if full() {
+				return errors.New("no room")
 			}
-			refused <- struct{}{}
-			return true
+			return nil
 		}
 	}
+}
+
+// TestFullVoterIsOfferedSnapshots checks that a voter that refuses all entries still gets a snapshot, which may be
+// the only thing that can free its disk.
+func TestFullVoterIsOfferedSnapshots(t *testing.T) {
+	tune := func(cfg *Config) { cfg.Retention.TrailingLogs = 1 }
 	simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
-		n1 := c.nodes["n1"]
-		c.crash("n2")
-		c.writeEntries("n3", 1)
-		committed := n1.Status().CommitIndex
-		refused = make(chan struct{}) // Simulated time passes only beside channels that were made within the simulation.
+		c.outrun(1)
+		want, room := c.nodes["n1"].Status().AppliedIndex, time.Now().Add(time.Minute)
+		c.writeEntries("n1", 1)
+		n3 := c.start("n3", func(cfg *Config) {
+			refuseSnapshotsWhile(func() bool { return time.Now().Before(room) })(cfg)
+			cfg.Disk.Full = func() bool { return true }
+		})
+		ctx, cancel := context.WithDeadline(t.Context(), room.Add(resumeLimit))
+		defer cancel()
+		must(t, n3.machine.Applied.Wait(ctx, want))
+	})
+}
+
+// TestFullVoterStoresChangeOfMembers checks that a voter that has long refused an entry is also offered later entries.
+func TestFullVoterStoresChangeOfMembers(t *testing.T) {
+	var full atomic.Bool
+	tune := func(cfg *Config) { cfg.Disk.Full = func() bool { return cfg.ID == "n3" && full.Load() } }
+	simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
 		full.Store(true)
-		go func() { _, _ = n1.Propose(t.Context(), []byte("waits")) }()
-		for range 20 {
-			<-refused
-		}
-		if now := n1.Status().CommitIndex; now != committed {
-			t.Errorf("entry %d is committed, although only the leader has it", now)
-		}
-		full.Store(false)
-		c.expectWrites("n1", "n3")
+		c.writeEntries("n1", 1)
+		time.Sleep(time.Minute)
+		c.crash("n2")
+		ctx, cancel := context.WithTimeout(t.Context(), resumeLimit)
+		defer cancel()
+		must(t, c.nodes["n1"].Members.Remove(ctx, "n2"))
 	})
 }

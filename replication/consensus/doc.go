@@ -10,6 +10,7 @@
 //	commit.go      propagating the commit index sooner than raft would
 //	applyqueue.go  keeping a follower responsive while it is slow to apply entries
 //	transport.go   filtering and adjusting raft's messages
+//	backoff.go     trying again after a member was down or had no room
 //	install.go     receiving snapshots
 //	newcomer.go    sending a snapshot instead of the log to a member that is empty
 //	sendahead.go   sending an entry while the leader is still writing it
@@ -37,8 +38,8 @@
 //     TestEntryIsSentWhileTheLeaderWrites). Pipelining is disabled, because it can block after a follower has
 //     rejected entries.
 //  5. After failed calls to a follower, the leader backs off for up to 10 s (transport.waitReachable;
-//     TestPeerThatWasDownIsNotBackedOff). A success without entries ends the backoff, and leaves the follower's
-//     progress as it was (transport.AppendEntries; TestVoterWithRoomAgainIsNotBackedOff).
+//     TestPeerThatWasDownIsNotBackedOff). Any success ends the backoff. A follower's progress is used only to commit
+//     entries and to choose what to send (backoff.go; TestVoterWithRoomAgainIsNotBackedOff).
 //  6. TimeoutNow makes a follower a candidate without a pre-vote, but a candidate ignores it. A
 //     RequestVote with LeadershipTransfer and an empty log raises the term and is refused
 //     (campaign.go; TestCrashedLeadersAreReplaced, TestLoserOfAnElectionTakesOver).

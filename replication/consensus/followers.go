@@ -28,7 +28,8 @@ func newFollowers(log *slog.Logger) *followers {
 type follower struct {
 	term        uint64 // the leader's term to which the other fields refer
 	unreachable bool   // whether the last message to the member failed
-	failures    int    // the number of messages that have failed since the last answer
+	refusals    int    // the number of refusals since the member last accepted entries
+	pause       bool   // whether the next message must wait for refusalPause
 	match       uint64 // index of the last entry that the member has stored
 	notified    uint64 // the highest commit index that the member was sent
 	empty       bool   // whether the member has reported an empty log, and has not accepted entries since
@@ -68,9 +69,8 @@ func (f *followers) isUnreachable(id raft.ServerID, term uint64) bool {
 	return f.of(id, term).unreachable
 }
 
-// failed records that a message to the member with the given id has failed with err. It returns the number of
-// failures since the last answer.
-func (f *followers) failed(id raft.ServerID, term uint64, err error) int {
+// failed records that a message to the member with the given id has failed with err.
+func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.of(id, term)
@@ -79,8 +79,6 @@ func (f *followers) failed(id raft.ServerID, term uint64, err error) int {
 		m.laggingSince = time.Now()
 		f.log.Info("a member does not accept entries", "member", id, "error", err)
 	}
-	m.failures++
-	return m.failures
 }
 
 // answered records a member's answer to AppendEntries. "index" is the last entry that the member has stored, or 0
@@ -95,11 +93,10 @@ func (f *followers) answered(id raft.ServerID, term, index, committed, newest ui
 	defer f.mu.Unlock()
 	m := f.of(id, term)
 	m.unreachable, m.sending, m.seen = false, false, time.Now()
-	m.failures = 0
 	if index == 0 {
 		return
 	}
-	m.empty = false
+	m.empty, m.refusals = false, 0
 	m.match, m.notified = index, max(m.notified, min(index, committed))
 	if m.match > m.notified {
 		f.stored.Notify()

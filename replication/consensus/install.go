@@ -172,6 +172,7 @@ func (t *transport) abortIfStalled(r *transfer) (stop func()) {
 			silence += installPoll
 			if n := r.n.Load(); n != last || !r.waiting.Load() {
 				last, silence = n, 0
+				r.contested.Store(false) // A candidate that still needs the vote asks again.
 			}
 			if silence >= t.stall || silence >= contestedStall && r.contested.Load() {
 				t.port.Disconnect(r.from)

@@ -20,7 +20,7 @@ type transfer struct {
 
 	n         atomic.Int64
 	waiting   atomic.Bool // true during Read, when any delay is due to the sender or the network
-	contested atomic.Bool // set once another node than the sender has asked for this node's vote
+	contested atomic.Bool // whether a third node has asked for this node's vote since the last progress
 }
 
 func newTransfer(content io.Reader, from string, size int64) *transfer {

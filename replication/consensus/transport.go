@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,8 +26,7 @@ const maxPool = 4
 //
 //   - Heartbeats go through raft's main loop like every other message. raft's fast path
 //     could change the term while a leader writes entries.
-//   - A peer that was down gets entries as soon as it is back. raft backs off for up to ten
-//     seconds between attempts, so an attempt waits here until the peer answers.
+//   - A peer that was down gets entries as soon as it is back, and so does a peer that had no room (backoff.go).
 //   - A node takes no part in elections until a majority has confirmed that its boot number is current, which shows
 //     that its data directory is not an old copy (see package identity).
 //   - A node whose disk is full accepts only the first entries of a new leader, without which the node could not
@@ -229,6 +227,9 @@ func (t *transport) AppendEntries(
 	if isHeartbeat(args) {
 		return t.NetworkTransport.AppendEntries(id, target, args, resp)
 	}
+	if t.followers.takePause(id, args.Term) && !task.Sleep(t.ctx, refusalPause) {
+		return raft.ErrTransportShutdown
+	}
 	if err := t.waitReachable(id, target, args.Term); err != nil {
 		return err
 	}
@@ -244,22 +245,14 @@ func (t *transport) AppendEntries(
 		t.followers.answered(id, args.Term, 0, 0, newest)
 		t.prepareIfEmpty(id, args.Term, resp)
 	case t.ctx.Err() == nil:
-		failures := t.followers.failed(id, args.Term, err)
-		if failures > quickRetries && err.Error() == errNoRoom.Error() && task.Sleep(t.ctx, roomRetry) {
-			// Raft's backoff ends only with a success, so report that the member has stored an empty message.
-			args.Entries = nil
-			*resp = raft.AppendEntriesResponse{Term: args.Term, Success: true}
-			return nil
+		t.followers.failed(id, args.Term, err)
+		if err.Error() == errNoRoom.Error() && t.followers.refused(id, args.Term) {
+			args.Entries = nil // See backoff.go.
+			return t.NetworkTransport.AppendEntries(id, target, args, resp)
 		}
 	}
 	return err
 }
-
-// A member without room gets quickRetries attempts with raft's backoff, and then one attempt per roomRetry.
-const (
-	quickRetries = 9
-	roomRetry    = 3 * time.Second
-)
 
 // InstallSnapshot implements raft.Transport.
 func (t *transport) InstallSnapshot(
@@ -267,41 +260,25 @@ func (t *transport) InstallSnapshot(
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	end := t.followers.beginInstall(id, args.Term, args.LastLogIndex)
-	if err := t.probeForEmpty(id, target, args); err != nil {
-		end(false)
+	err := t.probeForEmpty(id, target, args)
+	if err == nil {
+		err = t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	}
+	end(err == nil && resp.Success)
+	if err == nil || errors.Is(err, errSuperseded) || t.ctx.Err() != nil {
 		return err
 	}
-	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
-	end(err == nil && resp.Success)
-	return err
+	t.followers.failed(id, args.Term, err)
+	if !t.followers.refused(id, args.Term) {
+		return err
+	}
+	*resp = raft.InstallSnapshotResponse{Term: args.Term, Success: true} // See backoff.go.
+	return nil
 }
 
 // isHeartbeat reports whether a message is one of raft's heartbeats, which have only a term.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0
-}
-
-// waitReachable returns immediately unless the last message to the peer with the given id has failed. In that case
-// it waits until the peer answers a handshake, or until the given term has ended. target is the peer's configured
-// address. waitReachable alternates between that address and the address at which the peer was last reached.
-func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, term uint64) error {
-	for try := 0; t.followers.isUnreachable(id, term) && t.term() == term; try++ {
-		address := string(target)
-		if try%2 == 0 {
-			address = t.addresses.of(raft.Server{ID: id, Address: target})
-		}
-		ctx, cancel := t.port.WithTimeout(t.ctx, 2*peer.DialTimeout, peer.CallTrips)
-		err := t.port.WaitReachable(ctx, address, string(id))
-		cancel()
-		if err == nil {
-			t.addresses.seen.Store(id, raft.ServerAddress(address))
-			return nil
-		}
-		if t.ctx.Err() != nil {
-			return raft.ErrTransportShutdown
-		}
-	}
-	return nil
 }
 
 // RequestVote implements raft.Transport.
@@ -327,15 +304,4 @@ func (t *transport) RequestPreVote(
 		return ErrNotConfirmed
 	}
 	return pastDeadConnections(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
-}
-
-// pastDeadConnections repeats a failed call that is safe to repeat, until it has used a new connection. The pooled
-// connections to a member are all dead after that member has restarted. A call that has timed out is not repeated.
-func pastDeadConnections(call func() error) (err error) {
-	for range maxPool + 1 {
-		if err = call(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
-			break
-		}
-	}
-	return err
 }
