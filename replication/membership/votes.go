@@ -58,12 +58,17 @@ func (c *Config) suspended(s raft.Server) bool {
 func (a *Admin) restoreVote(m peer.Member) {
 	ctx, cancel := a.cfg.Port.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Probe, peer.NestedTrips)
 	defer cancel()
-	if in, err := a.askInfo(ctx, m); err != nil || !in.Complete || !a.caughtUp(m.ID, in.Applied) {
+	ready := func() bool {
+		in, err := a.askInfo(ctx, m)
+		return err == nil && in.Complete && a.caughtUp(m.ID, in.Applied)
+	}
+	if !ready() {
 		return
 	}
 	err := a.exclusively(ctx, func() error {
 		s, ok := a.cfg.Roster.Lookup(m.ID)
-		if !ok || !a.cfg.suspended(s) {
+		// Ask again under the lock, because the member may have surrendered its vote meanwhile.
+		if !ok || !a.cfg.suspended(s) || !ready() {
 			return nil
 		}
 		a.cfg.Logger.Info("a member has caught up after losing data, and regains its vote", "member", m.ID)
