@@ -24,7 +24,8 @@ import (
 const (
 	// installPatience is how long the cleaner gets to make room for a snapshot.
 	installPatience = time.Minute
-	// shortPatience replaces installPatience if the snapshot can be received without the cleaner's help.
+	// shortPatience replaces installPatience if the cluster needs this node, and the snapshot can be received without
+	// the cleaner's help.
 	shortPatience = 3 * time.Second
 	// refusalTime is how long the refusal of a snapshot counts. The leader tries again well within this time.
 	refusalTime = time.Minute
@@ -122,11 +123,23 @@ func (r *Reserves) cleanForSnapshot(ctx context.Context, bytes, footprint int64)
 		r.cfg.Replica.Reapply(ctx)
 		_ = r.cfg.Disk.MakeRoom(ctx, bytes, installPatience) // The caller measures the disk itself.
 	})
-	for began := time.Now(); task.Sleep(ctx, space.Poll) && !r.fits(bytes, footprint); {
-		if time.Since(began) > shortPatience && r.fitsWithoutSQL(bytes) && !r.cfg.Replica.Applying() {
-			return
+	cleaning.Go(func() {
+		defer cancel()
+		for pause := shortPatience; task.Sleep(ctx, pause); pause = Interval {
+			if r.isNeeded(ctx) && r.fitsWithoutSQL(bytes) && !r.cfg.Replica.Applying() {
+				return
+			}
 		}
+	})
+	for task.Sleep(ctx, space.Poll) && !r.fits(bytes, footprint) {
 	}
+}
+
+// isNeeded reports whether the other voters may be unable to write without this node.
+func (r *Reserves) isNeeded(ctx context.Context) bool {
+	return !cluster.VotersOf(r.cfg.Members.Poll(ctx)).Majority(func(v cluster.Voter) bool {
+		return v.ID != r.cfg.Members.Self() && v.StaleMS == 0 && !v.DiskLow
+	})
 }
 
 // capacity returns the disk space that would be free without this node's data.

@@ -13,6 +13,7 @@ const (
 	// stuckTime is how long a follower must have lacked space, and applied nothing, before it starts over.
 	stuckTime = 15 * time.Second
 	// restoreRetry is the time after which a stranded node tries its restore again although it has seen no space appear.
+	// If the cluster needs the node, that time is shortPatience.
 	restoreRetry = time.Minute
 )
 
@@ -43,8 +44,9 @@ func (r *Reserves) AwaitRescue(ctx context.Context) (retry bool) {
 	disk.Measure()
 	for began, free := time.Now(), disk.Free(); task.Sleep(ctx, Interval); {
 		helps := r.startingOverHelps(ctx)
+		due := time.Since(began) > restoreRetry || time.Since(began) > shortPatience && r.isNeeded(ctx)
 		disk.Measure()
-		if disk.Free() > free+space.Floor || time.Since(began) > restoreRetry {
+		if due || disk.Free() > free+space.Floor {
 			return true
 		}
 		if helps && r.startOver(ctx) {
