@@ -49,6 +49,14 @@ func (c *diskCluster) resumeWith(p *Process) {
 	}
 }
 
+// snapshotTwice leaves p with two current snapshots, which share their files.
+func (c *diskCluster) snapshotTwice(p *Process) {
+	for range 2 {
+		c.awaitEqual()
+		c.backUp(p, nil)
+	}
+}
+
 func (c *diskCluster) awaitLog(p *Process, message string) {
 	c.t.Helper()
 	c.within(c.patience, fmt.Sprintf("%s to log %q", p.ID, message), func() error {
@@ -67,11 +75,9 @@ func TestDiskOfNeededVoter(t *testing.T) {
 			c, rows := newTmpfsCluster(t, 3, 3000), bulkRows("data")
 			leader, _, late := c.startLedByFirst()
 			c.load(rows, data)
-			c.awaitEqual()
-			c.backUp(late, nil)
-			late.stop()
-			c.down[late] = true
-			late.resizeDisk(late.diskUsed() + 340)
+			c.snapshotTwice(late)
+			c.kill(late)
+			late.resizeDisk(uint64(2*data + 360)) // The table and its snapshot leave about 340 MiB free.
 			c.overwrite(rows, bulkBatch)
 			c.turnLogOver()
 			c.kill(leader)
@@ -81,17 +87,18 @@ func TestDiskOfNeededVoter(t *testing.T) {
 	}
 }
 
-// TestDiskReplayMakesRoom checks that a restarted voter replays its own log to make room for a snapshot. Its disk is
-// filled with the history of the stream, whose files only a new snapshot of its own can free.
+// TestDiskReplayMakesRoom checks that a restarted voter replays its own log to make room for a snapshot. Only then can
+// it replace its own snapshot, which holds a table that has been dropped.
 func TestDiskReplayMakesRoom(t *testing.T) {
-	c, values := newTmpfsCluster(t, 3, 4000), bulkKeys("data")
+	c := newTmpfsCluster(t, 3, 3000)
 	leader, _, late := c.startLedByFirst()
-	c.load(values, 150)
-	c.awaitEqual()
-	c.backUp(late, nil)
-	c.awaitEqual() // The checksum is an entry after the snapshot.
+	c.load(bulkRows("dropped"), 300)
+	c.snapshotTwice(late)
+	c.target = late // The voter answers once it has applied the statement, and is killed before its next snapshot.
+	c.write(bulkSQL("DROP TABLE IF EXISTS dropped"))
 	c.kill(late)
-	late.resizeDisk(late.diskUsed() + 260)
+	late.resizeDisk(800)
+	c.load(bulkKeys("data"), 300)
 	c.turnLogOver()
 	c.kill(leader)
 	c.resumeWith(late)

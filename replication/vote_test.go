@@ -111,15 +111,20 @@ func TestHalfStoredVoteIsNotGranted(t *testing.T) {
 	go func() { _, _ = leader.Propose(t.Context(), []byte("2")) }()
 	<-stalled
 
+	var crashing atomic.Bool
 	var writes atomic.Int32
 	restart(func(p failpoint.Point) error {
-		if strings.HasPrefix(p.Key, "LastVote") && writes.Add(1) >= 4 {
-			return errors.New("the node crashes in the second write of its second vote")
+		if crashing.Load() && strings.HasPrefix(p.Key, "LastVote") && writes.Add(1) > 1 {
+			return errors.New("the node crashes in the second write of a vote")
 		}
 		return nil
 	})
-	if !granted("first", term, term) || granted("second", term+1, term) {
-		t.Fatal("exactly the first vote should have been stored")
+	if !granted("first", term, term) {
+		t.Fatal("the first vote was refused")
+	}
+	crashing.Store(true)
+	if granted("second", term+1, term) {
+		t.Fatal("a vote that was not stored was granted")
 	}
 	restart(nil)
 	if granted("first", term+1, 1) {

@@ -22,4 +22,4 @@ const (
 )
 
 // mutations lists all bugs that this command can inject.
-var mutations = slices.Concat(consensusMutations, storeMutations, shortageMutations)
+var mutations = slices.Concat(consensusMutations, storeMutations, shortageMutations, majorityMutations)
