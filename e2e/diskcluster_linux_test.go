@@ -72,15 +72,20 @@ func newDiskCluster(t *testing.T, n, size int, mount func(c *diskCluster, p *Pro
 
 func onTmpfs(_ *diskCluster, p *Process, size int) { p.mountTmpfs(tmpfsSize(uint64(size))) }
 
-// onExt4 mounts an image that has size MiB available for files. It enlarges the image until the overhead of the file
-// system is made up for. The kernel releases the loop device and the image when the file system is unmounted.
+// onExt4 mounts an image that has size MiB available for files.
 func onExt4(c *diskCluster, p *Process, size int) {
 	const script = `truncate -s "$2"M "$0" && mkfs.ext4 -q -T default -m 0 -J size=64 "$0" &&
 		mount -o loop,noinit_itable "$0" "$1" && rm "$0"`
-	image := filepath.Join(c.scratch, p.ID+".ext4")
+	c.mountImage(p, size, script)
+}
+
+// mountImage runs a script that mounts a new image $0 of $2 MiB at $1. It enlarges the image until size MiB are
+// available for files. The kernel releases the loop device and the image when the file system is unmounted.
+func (c *diskCluster) mountImage(p *Process, size int, script string) {
+	image := filepath.Join(c.scratch, p.ID+".image")
 	for gross := size; ; {
 		if out, err := exec.Command("sh", "-c", script, image, p.Dir, fmt.Sprint(gross)).CombinedOutput(); err != nil {
-			c.t.Fatalf("cannot mount an ext4 image: %v\n%s", err, out)
+			c.t.Fatalf("cannot mount an image: %v\n%s", err, out)
 		}
 		var s unix.Statfs_t
 		if err := unix.Statfs(p.Dir, &s); err != nil {

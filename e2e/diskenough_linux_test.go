@@ -9,13 +9,20 @@ import (
 	"time"
 )
 
-var diskData = flag.Int("disk-data", 0, "how many MiB of data TestDiskIsEnough stores; 0 = skip it")
+var (
+	diskData = flag.Int("disk-data", 0, "how many MiB of data TestDiskIsEnough stores; 0 = skip it")
+	diskXFS  = flag.Bool("disk-xfs", false, "run TestDiskIsEnough on XFS instead of ext4")
+)
 
-// TestDiskIsEnough checks that three nodes with default settings can be operated on ext4 disks of the recommended size
+// TestDiskIsEnough checks that three nodes with default settings can be operated on disks of the recommended size
 // without a refused write or an exit. It then fills the disks, and checks that the advice of the refusal works.
 func TestDiskIsEnough(t *testing.T) {
 	if *diskData == 0 {
 		t.Skip("needs -disk-data")
+	}
+	mount := onExt4
+	if *diskXFS {
+		mount = onXFS
 	}
 	for _, model := range []struct {
 		name, advice string
@@ -35,7 +42,7 @@ func TestDiskIsEnough(t *testing.T) {
 		}},
 	} {
 		t.Run(model.name, func(t *testing.T) {
-			c := newDiskCluster(t, 3, recommendedDisk(*diskData), onExt4)
+			c := newDiskCluster(t, 3, recommendedDisk(*diskData), mount)
 			c.patience += time.Duration(*diskData) * 3 * time.Minute / 1024
 			c.fullAfter += time.Duration(*diskData) * 12 * time.Second / 1024
 			c.start()

@@ -3,7 +3,6 @@ package event
 import (
 	"encoding/binary"
 	"errors"
-	"io"
 	"os"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -36,10 +35,9 @@ func (a *activeSegment) resume(d *directory, seg *segment) error {
 	if err != nil {
 		return err
 	}
-	if err = file.Truncate(seg.size); err == nil {
-		_, err = file.Seek(seg.size, io.SeekStart)
-	}
-	return errors.Join(err, a.switchTo(file, continueSegment(file, d.enc, *seg)))
+	err = file.Truncate(seg.size)
+	writer := continueSegment(durable.Appender(file, seg.size), d.enc, *seg)
+	return errors.Join(err, a.switchTo(file, writer))
 }
 
 func (a *activeSegment) switchTo(file *os.File, writer *segmentWriter) error {

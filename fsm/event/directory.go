@@ -51,7 +51,7 @@ func (d *directory) create(dir string, number, first, chain uint64) (*os.File, *
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := newSegmentWriter(f, d.enc, first, chain)
+	s, err := newSegmentWriter(durable.Appender(f, 0), d.enc, first, chain)
 	if err != nil {
 		_ = f.Close()
 		return nil, nil, err

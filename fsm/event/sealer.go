@@ -102,6 +102,7 @@ func (s *segment) seal() (*segment, error) {
 	}
 	index := s.index()
 	if err == nil {
+		durable.Allocate(f, s.size, int64(len(index)))
 		_, err = f.WriteAt(index, s.size)
 	}
 	if err == nil {

@@ -69,6 +69,9 @@ func newCheckpointer(loc location, gaps *gaps, log *slog.Logger) *checkpointer {
 // WAL or for a background checkpoint, if one is due.
 func (s *Store) afterCommit(pages int, large bool) {
 	k := s.checkpointer
+	if pages < k.pages { // The WAL has restarted, so the file has all earlier commits.
+		s.pages.least.Store(s.pages.used.Load())
+	}
 	s.readers.walPages.Store(int64(pages))
 	attempting := k.gaps.request(k.committed(pages, large), pages)
 	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint

@@ -12,11 +12,13 @@ import (
 type pageCounts struct {
 	used    atomic.Int64 // the pages that are not free
 	written atomic.Int64 // the pages that were written since the last snapshot began
+	least   atomic.Int64 // the lowest value of used since the WAL restarted, or 0 before the first restart
 }
 
 // countPages updates s.pages. The writer must have begun its transaction.
 func (s *Store) countPages() {
 	s.pages.used.Store(s.w.growth.usedAtStart)
+	s.pages.least.Store(min(s.pages.least.Load(), s.w.growth.usedAtStart))
 	s.pages.written.Store(int64(s.w.dirty.committed.GetCardinality()))
 }
 
@@ -56,7 +58,9 @@ func (s *Store) Debt() int64 {
 	}
 	allocated, _ := durable.Allocated(info)
 	wal := s.readers.walPages.Load() * pageSize
-	checkpoint := min(max(s.UsedBytes()-allocated, 0), wal)
+	// A compressed file seems to lack pages that it has, but it cannot lack more than the WAL has added.
+	present := max(allocated, s.pages.least.Load()*pageSize)
+	checkpoint := min(max(s.UsedBytes()-present, 0), wal)
 	// The WAL of a large statement is truncated before long, so the snapshot can have its space.
 	returned := max(min(wal, s.WALBytes())-restartPages*pageSize, 0)
 	return checkpoint + max(s.Uncopied()-returned, 0)

@@ -71,6 +71,7 @@ func (g *diskGuard) checkSpace() *fault.Error {
 	if g.walBytes == 0 {
 		g.walBytes = sizeOnDisk(w.location.path + "-wal")
 	}
+	w.trimWAL()
 	needed := checkedBytes + max(w.c.host.UsedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
 	if f, refused := errors.AsType[*fault.Error](g.findRoom(needed)); refused {
 		return fault.New(fault.InsufficientStorage, "the statement does not fit: %s", f.Message)
@@ -116,6 +117,19 @@ func (g *diskGuard) shrinkWAL() error {
 		return nil
 	}
 	return os.Truncate(wal, g.walBytes)
+}
+
+// trimWAL frees the space that XFS has reserved after the end of the WAL. The writer must hold SQLite's write lock, so
+// that the file does not grow meanwhile.
+func (w *writer) trimWAL() {
+	wal := w.location.path + "-wal"
+	info, err := os.Stat(wal)
+	if err != nil {
+		return
+	}
+	if allocated, _ := durable.Allocated(info); allocated > info.Size()+idleWALBytes {
+		_ = os.Truncate(wal, info.Size()) // After a failure, the space merely counts as used.
+	}
 }
 
 // sizeOnDisk returns the size of a file, or 0 if that is unknown.

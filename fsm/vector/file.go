@@ -260,7 +260,9 @@ func (f *file) flush() error {
 		return err
 	}
 	defer f.files.release(f)
-	_, err = opened.WriteAt(f.buf, f.size-int64(len(f.buf)))
+	offset := f.size - int64(len(f.buf))
+	durable.AllocateAhead(opened, offset, int64(len(f.buf)))
+	_, err = opened.WriteAt(f.buf, offset)
 	if cap(f.buf) <= maxBufferKept {
 		f.files.swapBuffer(f.buf[:0])
 	}

@@ -81,6 +81,7 @@ type steadyWriter struct {
 }
 
 func (s *steadyWriter) Write(b []byte) (int, error) {
+	Allocate(s.f, s.written, int64(len(b)))
 	n, err := s.f.Write(b)
 	s.written += int64(n)
 	if err == nil && s.written-s.flushed >= FlushStep {

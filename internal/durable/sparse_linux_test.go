@@ -30,6 +30,9 @@ func TestSparse(t *testing.T) {
 		if allocated, _ := Allocated(info); allocated > int64(len(content))/10 {
 			t.Errorf("a file of zeros takes %d bytes", allocated)
 		}
+		if data := DataBytes(f.Name(), info.Size()); data == 0 || data > int64(len(content))/10 {
+			t.Errorf("a file with two words has %d bytes of data", data)
+		}
 		if got, err := os.ReadFile(f.Name()); !bytes.Equal(got, content) {
 			t.Errorf("the content differs: %d of %d bytes, %v", len(got), len(content), err)
 		}

@@ -102,6 +102,9 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 	if err != nil {
 		return err
 	}
+	if info, err := os.Stat(f.path); err == nil {
+		f.preallocated = info.Size()
+	}
 	if len(l.open) >= maxOpenSegments {
 		err = l.closeOldestSynced()
 	}
@@ -131,6 +134,8 @@ type segmentFile struct {
 	mu     sync.RWMutex // held for reading while the file is in use
 	file   types.WritableFile
 	closed bool // whether Close has been called
+	// preallocated is the size of the file when it was opened. The last write to a segment exceeds it.
+	preallocated int64
 }
 
 // use calls the given function with the segment's file, which it reopens if necessary.
@@ -162,6 +167,9 @@ func (f *segmentFile) WriteAt(b []byte, at int64) (n int, err error) {
 	err = f.use(func(file types.WritableFile) (err error) {
 		f.files.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeWrite, Path: f.path})
 		f.unsynced.Store(true)
+		if at+int64(len(b)) > f.preallocated {
+			durable.Allocate(file.(durable.File), at, int64(len(b)))
+		}
 		n, err = file.WriteAt(b, at)
 		return err
 	})

@@ -98,8 +98,8 @@ func (c *Copy) SnapshotsTrimmed() { c.largest.Store(c.size.Load()) }
 func (c *Copy) measure() {
 	var used, waste int64
 	for chunk := range c.files {
-		size, allocated := c.stat(chunk)
-		used += min(allocated, ChunkBytes)
+		size, data := c.stat(chunk)
+		used += min(data, ChunkBytes)
 		waste += max(size-ChunkBytes, 0)
 	}
 	c.used.Store(used)
@@ -110,14 +110,13 @@ func (c *Copy) measure() {
 
 func (c *Copy) path(chunk int) string { return filepath.Join(c.dir, c.files[chunk]) }
 
-// stat returns the length and the disk space of a chunk's file. Both are 0 if the file is missing.
-func (c *Copy) stat(chunk int) (size, allocated int64) {
+// stat returns the length of a chunk's file with and without its holes. Both are 0 if the file is missing.
+func (c *Copy) stat(chunk int) (size, data int64) {
 	info, err := os.Stat(c.path(chunk))
 	if c.files[chunk] == "" || err != nil {
 		return 0, 0
 	}
-	allocated, _ = durable.Allocated(info)
-	return info.Size(), allocated
+	return info.Size(), durable.DataBytes(c.path(chunk), info.Size())
 }
 
 // resize sets the number of chunks for a database of the given size.

@@ -28,8 +28,8 @@ type chunkPlan struct {
 	length int64 // the size of the chunk in the database
 	used   int64 // length without the free pages, which take no space in a rewritten file
 
-	size      int64 // the length of the chunk's file, without an incomplete patch
-	allocated int64 // the disk space of the chunk's file
+	size int64 // the length of the chunk's file, without an incomplete patch
+	data int64 // the length of the chunk's file without its holes
 
 	pages   []uint32 // the zero-based indexes of the pages that the file lacks
 	rewrite bool     // if false, the pages are appended as patches
@@ -51,7 +51,7 @@ func (p *chunkPlan) alternative() space.Rewrite {
 		return space.Rewrite{}
 	}
 	patches := p.size - p.length
-	freePages := max(min(p.allocated-patches, p.length)-p.used, 0)
+	freePages := max(min(p.data-patches, p.length)-p.used, 0)
 	return space.Rewrite{Cost: p.used - p.cost(), Gain: patches + freePages + p.cost()}
 }
 
@@ -94,7 +94,7 @@ func (c *Copy) planChunk(i *Image, chunk int, policy CopyPolicy, buf []byte) (*c
 	end := min(first+ChunkPages, i.pages)
 	p.length = int64(end-first) * PageSize
 	p.used = p.length - int64(i.free.Rank(end)-i.free.Rank(first))*PageSize
-	p.size, p.allocated = c.stat(chunk)
+	p.size, p.data = c.stat(chunk)
 	known, ample := p.size == c.sizes[chunk], policy.Effort == space.Unconstrained
 	// A file of an earlier process is patched only to save space. Rewriting it also repairs unnoticed damage.
 	patch := policy.Patch && p.length == ChunkBytes && p.size >= ChunkBytes && (known || !ample)

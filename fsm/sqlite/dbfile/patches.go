@@ -39,6 +39,7 @@ func appendPatches(path string, size int64, i *Image, pages []uint32) error {
 	if err != nil {
 		return err
 	}
+	durable.Allocate(f, size, int64(len(pages))*PatchBytes)
 	w := bufio.NewWriterSize(io.NewOffsetWriter(f, size), min(len(pages)*PatchBytes, bufferBytes))
 	var patch [PatchBytes]byte
 	for _, page := range pages {
