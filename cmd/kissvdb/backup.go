@@ -277,9 +277,9 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 		}
 	}
 	if c.Replay {
-		err = c.withTemp(p, c.From, func(cfg offline.Config) error { return replayBackups(ctx, cfg, from, to) })
+		err = c.withTemp(p, c.From, func(cfg offline.Config) error { return replayBackups(ctx, p, cfg, from, to) })
 	} else {
-		err = verifyBackups(ctx, from)
+		err = verifyBackups(ctx, p, from)
 	}
 	if err != nil {
 		return err
@@ -291,29 +291,42 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 // replayBackups verifies the backups and also restores them to the directory cfg.Dir. If the source is a
 // single backup file, there is no separate verification pass before the restore, because the file might be
 // a pipe that can be read only once.
-func replayBackups(ctx context.Context, cfg offline.Config, from archive.Target, to offline.RestorePoint) error {
+func replayBackups(
+	ctx context.Context, p *Program, cfg offline.Config, from archive.Target, to offline.RestorePoint,
+) error {
 	if from.IsRepository() {
-		if err := verifyBackups(ctx, from); err != nil {
+		if err := verifyBackups(ctx, p, from); err != nil {
 			return err
 		}
 	}
 	return offline.Read(ctx, cfg, from, to, func(*offline.Data) error { return nil })
 }
 
-func verifyBackups(ctx context.Context, from archive.Target) error {
+func verifyBackups(ctx context.Context, p *Program, from archive.Target) error {
 	if from.IsRepository() {
-		repository, err := archive.Open(ctx, from)
-		if err != nil {
-			return err
-		}
-		defer repository.Close()
-		return repository.Verify(ctx)
+		return verifyRepository(ctx, p, from)
 	}
 	b, err := archive.OpenFile(from)
 	if err != nil {
 		return err
 	}
 	return b.Verify()
+}
+
+// verifyRepository verifies a directory or bucket. A gap that a later backup has closed causes only a warning, because
+// the newest state can be restored, and nothing can repair the gap.
+func verifyRepository(ctx context.Context, p *Program, from archive.Target) error {
+	repository, err := archive.Open(ctx, from)
+	if err != nil {
+		return err
+	}
+	defer repository.Close()
+	damage := repository.Verify(ctx)
+	gaps, err := repository.Gaps(ctx, math.MaxInt)
+	for _, gap := range gaps {
+		fmt.Fprintf(p.Stderr, "%s: warning: %s\n", from.Name, gap)
+	}
+	return cmp.Or(damage, err)
 }
 
 // pruneBackups removes old backups from a repository.

@@ -180,7 +180,7 @@ func (v *verification) chunks(ctx context.Context, entries []listedEntry) error 
 }
 
 // log reads the whole archived Raft log of a cluster, and checks that the log has no gap after the cluster's
-// newest backup. Earlier gaps are tolerated, because they result from times when the target was unreachable.
+// newest backup. Earlier gaps are no damage, and nothing can repair them; see Repository.Gaps.
 func (v *verification) log(ctx context.Context, newest listedEntry) error {
 	runs, err := v.runs(ctx, newest.Cluster)
 	if err != nil {

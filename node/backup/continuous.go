@@ -22,6 +22,7 @@ const (
 	writeInterval  = 2 * time.Second  // how often the log is written
 	followInterval = 10 * time.Second // how often followers poll the progress
 	maxLag         = 30 * time.Second // how far the backup may lag without a warning
+	gapWarningTime = 24 * time.Hour   // how long the nodes warn of a gap in the log
 
 	startPoll        = 50 * time.Millisecond // how often a starting node checks whether it has caught up
 	signatureTimeout = 2 * time.Second       // the time limit for checkShared
@@ -50,6 +51,8 @@ type Progress struct {
 	Error string    `json:"error,omitempty"`
 
 	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
+	// Gap is when the latest known gap in the backup's log was found or closed. It is zero if none is known.
+	Gap time.Time `json:"gap,omitzero"`
 	// Writer is the name of the marker that the leader has stored with archive.Repository.Sign. Followers look
 	// for the marker to check that they use the same repository.
 	Writer string `json:"writer,omitempty"`
@@ -91,7 +94,14 @@ func (c *continuous) checks() []host.Check {
 	if p.FullError != "" {
 		full.Warning = fmt.Sprintf("the last full backup to %s has failed: %s", c.cfg.To.Name, p.FullError)
 	}
-	return []host.Check{check, full}
+	checks := []host.Check{check, full}
+	if time.Since(p.Gap) < gapWarningTime {
+		warning := fmt.Sprintf("the log in %s has a gap before %s: kissvdb backup verify lists the moments that "+
+			"cannot be restored; more disk space and a larger RAFT_LOG_MAX_BYTES give the backup more time",
+			c.cfg.To.Name, p.Gap.UTC().Format(time.RFC3339))
+		checks = append(checks, host.Check{Name: "backup_gap", Warning: warning})
+	}
+	return checks
 }
 
 func (c *continuous) run(ctx context.Context) {
@@ -168,6 +178,7 @@ func (c *continuous) takeOver(ctx context.Context) (*writer, error) {
 		return nil, err
 	}
 	c.progress.update(func(p *Progress) { p.Writer = signature })
+	w.recallGaps(ctx)
 	return w, nil
 }
 

@@ -77,10 +77,36 @@ func (w *writer) locate(ctx context.Context) error {
 		}
 		return w.rewind(ctx)
 	}
-	if w.origin, err = w.src.Log.Origin(); w.origin != nil {
-		w.at, err = w.repository.LogEnd(ctx, w.cluster, w.origin.Index)
+	if w.origin, err = w.src.Log.Origin(); err != nil {
+		return err
 	}
+	if w.origin != nil {
+		w.at, err = w.repository.LogEnd(ctx, w.cluster, w.origin.Index)
+		return err
+	}
+	// The log may follow a backup that this node cannot read, as when it has only the public key.
+	w.at, err = w.repository.LastIndex(ctx, w.cluster)
 	return err
+}
+
+// recallGaps renews the warning about the gaps that earlier writers have left, unless w is about to fill them. Backups
+// that this node cannot read must not keep it from writing, so errors are ignored.
+func (w *writer) recallGaps(ctx context.Context) {
+	gaps, _ := w.repository.Gaps(ctx, maxListed)
+	for _, gap := range gaps {
+		if gap.Cluster == w.cluster && gap.Index <= w.at && gap.Closed.After(w.progress.Load().Gap) {
+			w.progress.update(func(p *Progress) { p.Gap = gap.Closed })
+		}
+	}
+}
+
+// skipGap reports that the entries after w.at are gone, and makes the backup resume with a full backup.
+func (w *writer) skipGap() {
+	w.log.Warn("the backup has a gap, because the log was compacted before it was saved: a full backup follows",
+		"target", w.cfg.To.Name, "after_entry", w.at)
+	w.progress.update(func(p *Progress) { p.Gap = time.Now() })
+	w.at, w.restorable = 0, false
+	w.last, w.origin = nil, nil
 }
 
 // rewind moves w.at back to the end of the archived log if that log ends before the newest full backup and this
@@ -158,8 +184,7 @@ func (w *writer) writeLog(ctx context.Context) error {
 		latest, storeTime, applied := w.position()
 		part, err := w.src.Log.ReadLog(w.at, logPartBytes)
 		if errors.Is(err, logpart.ErrTrimmed) {
-			w.at, w.restorable = 0, false
-			w.last, w.origin = nil, nil
+			w.skipGap()
 		}
 		if err != nil {
 			return err
