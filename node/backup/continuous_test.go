@@ -331,3 +331,42 @@ func TestRetentionAfterIdlePeriod(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 }
+
+// TestTakeOverWithPublicKey checks that a leader that cannot read the backups continues their log without a gap.
+func TestTakeOverWithPublicKey(t *testing.T) {
+	t.Parallel()
+	dir, keys := t.TempDir(), t.TempDir()
+	reading := archive.Target{Name: t.TempDir(), KeyFile: filepath.Join(keys, "secret")}
+	writing := archive.Target{Name: reading.Name, KeyFile: filepath.Join(keys, "public")}
+	secret, public, err := archive.NewKey()
+	err = errors.Join(err,
+		os.WriteFile(reading.KeyFile, []byte(secret), 0o600), os.WriteFile(writing.KeyFile, []byte(public), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := func(cfg *nodetest.Settings) {
+		cfg.Dir, cfg.LogBytes = dir, 2<<20
+		cfg.Backup = backup.Config{To: writing, Interval: time.Hour}.Eager()
+	}
+	n := nodetest.Open(t, settings)
+	large := nodetest.Put("large", `"`+strings.Repeat("x", 300<<10)+`"`)
+	for !errors.Is(err, logpart.ErrTrimmed) {
+		if _, err := n.State.Put(t.Context(), large, nil); err != nil {
+			t.Fatal(err)
+		}
+		awaitBackup(t, n)
+		_, err = n.Backups.Log().ReadLog(0, 1)
+	}
+	nodetest.PutKeys(t, n, 3)
+	unsaved := n.Offset() - 1
+	killed, cancel := context.WithCancel(t.Context())
+	cancel()
+	n.Close(killed)
+
+	n = nodetest.Open(t, settings)
+	nodetest.PutKeys(t, n, 1)
+	awaitBackup(t, n)
+	if c, err := inspect(t, reading, offline.RestorePoint{Offset: unsaved}); err != nil || c.Offset != unsaved {
+		t.Errorf("%+v, %v", c, err)
+	}
+}

@@ -65,11 +65,18 @@ func (c *cleaner) discard(ctx context.Context) {
 			continue
 		}
 		c.Store.Vectors().FreeDiskSpace()
-		if err := errors.Join(c.Rebuilder.FreeSpace(), c.Replica.Snapshots.MakeRoom(ctx)); err != nil && ctx.Err() == nil {
+		if err := errors.Join(c.Rebuilder.FreeSpace(), c.removeOld(ctx)); err != nil && ctx.Err() == nil {
 			c.Logger.Warn("low disk: cannot remove old files yet", "error", err)
 			task.Sleep(ctx, cleanupRetry)
 		}
 	}
+}
+
+// removeOld removes older snapshots and part of the log. It leaves a gap in the continuous backup only if writes or
+// other work lack the space.
+func (c *cleaner) removeOld(ctx context.Context) error {
+	urgent := c.Disk.State() != space.Ample || c.account.Awaited()
+	return c.Replica.Snapshots.MakeRoom(ctx, urgent)
 }
 
 // compact runs rounds while the disk needs a cleanup, until ctx ends. It gives up on those who wait for space after two
@@ -111,7 +118,7 @@ func (c *cleaner) runRound(ctx context.Context) round {
 	awaitWAL(ctx, c.Store, c.Disk.Account, smallWAL)
 	r := round{began: time.Now(), index: c.applied()}
 	busy := c.Disk.Busy()
-	err := errors.Join(c.replaceSnapshots(ctx), c.Replica.Snapshots.MakeRoom(ctx))
+	err := errors.Join(c.replaceSnapshots(ctx), c.removeOld(ctx))
 	if r.failed = err != nil; r.failed && !c.last.failed && ctx.Err() == nil {
 		c.Logger.Warn("low disk: cannot free space yet", "error", err)
 	}

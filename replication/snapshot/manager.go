@@ -116,12 +116,16 @@ func (m *Manager) Trim(ctx context.Context) error {
 }
 
 // MakeRoom frees space on a disk that is nearly full: it removes all snapshots but the
-// newest, and part of the log.
-func (m *Manager) MakeRoom(ctx context.Context) error {
+// newest, and part of the log. The entries that KeepLog protects give way only if urgent is true.
+func (m *Manager) MakeRoom(ctx context.Context, urgent bool) error {
 	if err := m.keepNewest(ctx); err != nil {
 		return err
 	}
-	return m.compactLog(storage.SmallLog(m.cfg.LogBytes) / 2)
+	needed := m.firstNeeded()
+	if !urgent {
+		needed = min(needed, m.wanted.Load())
+	}
+	return m.cfg.Storage.CompactLog(storage.SmallLog(m.cfg.LogBytes)/2, needed, m.wanted.Load())
 }
 
 // keepNewest verifies the newest snapshot, and removes all others.
@@ -147,19 +151,19 @@ func (m *Manager) limitLog() {
 		case <-tick.C:
 		case <-m.cfg.Storage.SegmentsChanged():
 		}
-		if err := m.compactLog(m.cfg.LogBytes); err != nil && m.cfg.Tasks.Err() == nil {
+		err := m.cfg.Storage.CompactLog(m.cfg.LogBytes, m.firstNeeded(), m.wanted.Load())
+		if err != nil && m.cfg.Tasks.Err() == nil {
 			m.cfg.Logger.Warn("the log could not be compacted", "error", err)
 		}
 	}
 }
 
-// compactLog removes entries that no member needs, until the log takes at most limit bytes.
-func (m *Manager) compactLog(limit uint64) error {
+// firstNeeded returns the index of the first entry that a member needs.
+func (m *Manager) firstNeeded() uint64 {
 	needed := m.cfg.Raft.FirstNeeded()
 	// Keep all unapplied entries too. The newest snapshot on disk may cover them, but the state machine may not
 	// have restored that snapshot.
-	needed = min(needed, m.cfg.Machine.Applied.Index()+1)
-	return m.cfg.Storage.CompactLog(limit, needed, m.wanted.Load())
+	return min(needed, m.cfg.Machine.Applied.Index()+1)
 }
 
 // KeepLog keeps the entries at and after the given index, as long as the log stays within
