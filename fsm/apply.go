@@ -66,9 +66,8 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 		return nil, err
 	}
 	f.beginChange(&e)
-	f.sql.BeginEntry(&e, f.format)
-	if !stamped {
-		f.sql.DropSchedule()
+	if err := f.beginSQL(&e, stamped); err != nil {
+		return nil, err
 	}
 	f.idempotency.Expire(f.change.Time)
 	f.view.State.DropIdleIndexes(f.view.Time, f.change.Time)
@@ -125,6 +124,16 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 func (f *FSM) beginChange(e *record.Entry) {
 	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
 	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
+}
+
+// beginSQL prepares for the SQL of an entry. Its schedule counts only if stamped is true.
+func (f *FSM) beginSQL(e *record.Entry, stamped bool) error {
+	f.sql.BeginEntry(e, f.format)
+	if !stamped {
+		f.sql.DropSchedule()
+		return nil
+	}
+	return f.view.SQL.AwaitVolume(e.Schedule)
 }
 
 // flush writes the vectors, SQL results and events that the entry at index has staged.

@@ -51,6 +51,6 @@ func (f *FSM) Waste() int64 {
 func (f *FSM) DiskFootprint() int64 {
 	keys := f.runs.usage()
 	// The newest snapshot may still hold rows that have been deleted since, and the other node has to restore them.
-	sql := max(f.view.SQL.UsedBytes(), f.view.SQL.CopiedBytes())
+	sql := f.view.SQL.LargestBytes()
 	return keys.all + f.overhead(keys) + 2*sql + f.view.Vectors.DiskBytes() + f.events.Stats().Bytes
 }

@@ -188,8 +188,9 @@ func Open(cfg Config) (*FSM, error) {
 	}
 	cfg.SQL.Logger = cfg.Logger
 	cfg.SQL.Space, cfg.Vectors.Space = cfg.Space, cfg.Space
-	if cfg.Dir != "" && cfg.SQL.Path == "" {
-		cfg.SQL.Path = filepath.Join(cfg.Dir, "sqlite", "rustkiss.db")
+	if cfg.Dir != "" {
+		cfg.SQL.Path = SQLPath(cfg.Dir, cfg.SQL)
+		cfg.SQL.CopyDir = filepath.Join(cfg.Dir, "sqlcopy")
 	}
 	events, err := event.Open(cfg.Events)
 	if err != nil {
@@ -234,6 +235,11 @@ func Open(cfg Config) (*FSM, error) {
 	f.sql.Audit = cfg.Audit
 	cfg.Space.SetDebt(f.debt)
 	return f, nil
+}
+
+// SQLPath returns the file of the SQL database for the data directory dir.
+func SQLPath(dir string, cfg sqlite.Config) string {
+	return cmp.Or(cfg.Path, filepath.Join(dir, "sqlite", "rustkiss.db"))
 }
 
 // Close ends all waiting calls with ErrClosed and closes the stores. It must not run

@@ -139,7 +139,7 @@ func (f *FSM) read(r io.Reader, s *restored) error {
 	if err := s.vectors.Read(r); err != nil || haveSQL {
 		return err
 	}
-	if f.space.Check(s.sql.Size(), false) != nil {
+	if !s.sql.Fits() {
 		if f.failed = f.dropSQL(); f.failed != nil {
 			return f.failed
 		}

@@ -123,7 +123,10 @@ func (n *Node) Idempotency() (stats idempotency.Stats) {
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closeOnce.Do(func() {
 		n.loops.Cancel()
+		// Some loops wait for apply, which may be waiting for disk space.
+		impatience := time.AfterFunc(longStatement, n.fsm.SQL().StopWaiting)
 		n.loops.Wait()
+		impatience.Stop()
 		if n.failure.err() == nil && n.replica.Halter.Err() == nil {
 			n.stamper.stamp(ctx, stampInterval)
 			n.Backups.Flush(ctx)

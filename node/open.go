@@ -161,7 +161,7 @@ func (b *builder) openDir() (configured *replication.JoinSetting, err error) {
 		b.cfg.Peers, b.cfg.Join, b.cfg.NonVoter = nil, plan.Contacts, plan.NonVoter
 	}
 	b.apiKey.load(b.cfg.Keyed)
-	return configured, nil
+	return configured, b.disk.FindSQLVolume(fsm.SQLPath(b.cfg.Dir, b.cfg.SQL))
 }
 
 func (b *builder) storeConfig() fsm.Config {
@@ -176,6 +176,7 @@ func (b *builder) storeConfig() fsm.Config {
 		Failpoint:        b.cfg.ApplyFailpoint,
 		Logger:           b.cfg.Logger.With("component", "fsm", "node", b.cfg.ID),
 	}
+	c.SQL.Volume = b.disk.SQLVolume()
 	c.Events.Damaged = b.damaged.Report
 	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.Notify, b.compactor.graphSaved.Notify
 	c.Vectors.Resident = cmp.Or(c.Vectors.Resident, b.memory.ForVectorsAtStart())
@@ -226,6 +227,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 			Space:          b.disk.Account,
 			Waste:          b.store.Waste,
 			PrepareInstall: b.prepareInstall,
+			SecondDisk:     b.store.SQL().HasVolume(),
 			Full:           b.disk.Full,
 			FreeSpace:      b.disk.FreeSpace,
 		},
@@ -309,6 +311,9 @@ func (b *builder) info() []byte {
 		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
 	}
 	i.DiskLow = i.DiskState == space.Low
+	volume := b.store.SQL().Volume()
+	i.SQLBytes, i.SQLDiskLow = b.store.SQL().LargestBytes(), volume.Low()
+	i.DiskNear = i.DiskNear || volume.Near()
 	i.DiskFree, _, i.DiskReserve = b.disk.Usage()
 	i.Memory, i.MemoryLimit = b.memory.Usage()
 	i.TableRoom = b.memory.ForTables()

@@ -50,6 +50,9 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 	if w == nil {
 		w = &Write{}
 	}
+	if err := n.Reserves.AdmitSQL(p.encoded); err != nil {
+		return record.Result{}, err
+	}
 	format, err := n.formats.choose(ctx, p, w.rules != nil)
 	if err != nil {
 		return record.Result{}, err

@@ -171,7 +171,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []byte) (a sqltx.Answer, ok bool) {
 	n, allowed := t.s.n, t.MayDraft
 	t.MayDraft = false
-	if !allowed || !t.mayBypassLog() || n.Reserves.Admit(write.Growing) != nil {
+	if !allowed || !t.mayBypassLog() || n.Reserves.Admit(write.Growing) != nil || n.Reserves.SQLIsLow() {
 		return a, false
 	}
 	local := t.local()

@@ -132,6 +132,8 @@ type Disk struct {
 	// PrepareInstall is called before a snapshot of the given size is received, unless the disk has ample space. It
 	// makes room, or returns an error to refuse the snapshot. It is required if Space is set.
 	PrepareInstall consensus.PrepareInstall
+	// SecondDisk is true if a restore also writes to another disk, so that PrepareInstall is always called.
+	SecondDisk bool
 	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
 	// FreeSpace returns how many bytes can still be written to a directory.

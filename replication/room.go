@@ -11,7 +11,7 @@ import (
 // prepareInstall implements consensus.PrepareInstall.
 func (r *Replica) prepareInstall(ctx context.Context, leader Member, bytes int64) error {
 	// Restoring the snapshot can take as much space again.
-	if r.cfg.Disk.Space.Check(2*bytes, false) == nil {
+	if !r.cfg.Disk.SecondDisk && r.cfg.Disk.Space.Check(2*bytes, false) == nil {
 		return nil
 	}
 	return r.cfg.Disk.PrepareInstall(ctx, leader, bytes)

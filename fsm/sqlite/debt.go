@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
-	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // pageCounts describes the database as of the last commit.
@@ -28,6 +27,10 @@ func (s *Store) UsedBytes() int64 { return s.pages.used.Load() * pageSize }
 // CopiedBytes is like UsedBytes for the copy in the newest snapshot.
 func (s *Store) CopiedBytes() int64 { return s.copy.Used() }
 
+// LargestBytes returns the size of the database or of its copy in the latest snapshot, whichever is larger. Another
+// node needs room for both in turn. It is safe for concurrent use.
+func (s *Store) LargestBytes() int64 { return max(s.UsedBytes(), s.copy.Used()) }
+
 // WALBytes returns the size of the WAL's file. It is safe for concurrent use.
 func (s *Store) WALBytes() int64 { return sizeOnDisk(s.location.path + "-wal") }
 
@@ -49,19 +52,24 @@ func (s *Store) Uncopied() int64 {
 	return max(min(changed, used), used-s.copy.Used())
 }
 
-// Debt returns the disk space that the committed data needs beyond its present files, for the next checkpoint and the
-// next snapshot. It is safe for concurrent use.
+// Debt returns the space on the disk of Config.Space that the committed data needs beyond its present files, for the
+// next checkpoint and the next snapshot. It is safe for concurrent use.
 func (s *Store) Debt() int64 {
-	info, err := os.Stat(s.location.path)
-	if err != nil {
+	if _, err := os.Stat(s.location.path); err != nil {
 		return 0
 	}
-	allocated, _ := durable.Allocated(info)
-	wal := s.readers.walPages.Load() * pageSize
-	// A compressed file seems to lack pages that it has, but it cannot lack more than the WAL has added.
-	present := max(allocated, s.pages.least.Load()*pageSize)
-	checkpoint := min(max(s.UsedBytes()-present, 0), wal)
+	if s.HasVolume() {
+		return s.Uncopied()
+	}
 	// The WAL of a large statement is truncated before long, so the snapshot can have its space.
-	returned := max(min(wal, s.WALBytes())-restartPages*pageSize, 0)
-	return checkpoint + max(s.Uncopied()-returned, 0)
+	wal := min(s.readers.walPages.Load()*pageSize, s.WALBytes())
+	returned := max(wal-restartPages*pageSize, 0)
+	return s.checkpointDebt() + max(s.Uncopied()-returned, 0)
+}
+
+// checkpointDebt returns the disk space that the next checkpoint adds to the database file.
+func (s *Store) checkpointDebt() int64 {
+	// A compressed file seems to lack pages that it has, but it cannot lack more than the WAL has added.
+	present := max(allocatedOnDisk(s.location.path), s.pages.least.Load()*pageSize)
+	return min(max(s.UsedBytes()-present, 0), s.readers.walPages.Load()*pageSize)
 }

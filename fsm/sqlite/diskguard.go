@@ -42,10 +42,16 @@ type diskGuard struct {
 	refused  *fault.Error // set once a check has found too little disk space
 	// startedOver is true if the Lane has already rolled its transaction back once to empty the WAL.
 	startedOver bool
+
+	unmeasured int  // the bytes written since the last call of checkVolume
+	volumeFull bool // true if checkVolume has set refused
 }
 
 // allows is called before each read or write of a file, and reports whether the access may proceed.
 func (g *diskGuard) allows(bytes int, write bool) bool {
+	if write && !g.allowsOnVolume(bytes) {
+		return false
+	}
 	count := &g.read
 	if write {
 		count = &g.written
@@ -68,15 +74,25 @@ func (g *diskGuard) checkSpace() *fault.Error {
 	if w.location.space == nil || w.location.path == "" {
 		return nil
 	}
-	if g.walBytes == 0 {
-		g.walBytes = sizeOnDisk(w.location.path + "-wal")
-	}
+	g.noteWAL()
 	w.trimWAL()
-	needed := checkedBytes + max(w.c.host.UsedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
+	needed := checkedBytes + w.checkpointBytes()
 	if f, refused := errors.AsType[*fault.Error](g.findRoom(needed)); refused {
 		return fault.New(fault.InsufficientStorage, "the statement does not fit: %s", f.Message)
 	}
 	return nil
+}
+
+// noteWAL sets g.walBytes at the first check.
+func (g *diskGuard) noteWAL() {
+	if g.walBytes == 0 {
+		g.walBytes = sizeOnDisk(g.w.location.path + "-wal")
+	}
+}
+
+// checkpointBytes returns the disk space that a checkpoint adds to the database file if the transaction commits.
+func (w *writer) checkpointBytes() int64 {
+	return max(w.c.host.UsedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
 }
 
 // findRoom returns an error unless the given bytes fit. A statement that frees space may use the node's reserve, and so
@@ -105,6 +121,9 @@ func (g *diskGuard) findRoom(bytes int64) error {
 // long WAL. Once the commit is in the log, Store.rerunApproved empties the WAL instead.
 func (g *diskGuard) shouldStartOver() bool {
 	worthwhile := g.walBytes > busyWALBytes || g.walBytes > max(minDrainedBytes, g.total/maxDrainCost)
+	if g.w.location.volume != nil { // The WAL takes no space on the disk of the data directory.
+		worthwhile = g.volumeFull && g.walBytes > 2*volumeStep
+	}
 	return worthwhile && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
 }
 
@@ -139,6 +158,16 @@ func sizeOnDisk(path string) int64 {
 		return 0
 	}
 	return info.Size()
+}
+
+// allocatedOnDisk returns the disk space of a file, or 0 if that is unknown.
+func allocatedOnDisk(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	allocated, _ := durable.Allocated(info)
+	return allocated
 }
 
 // guarded calls run, which executes step, under the session's diskGuard. If the disk fills up, it rolls the

@@ -32,7 +32,7 @@ func TestVacuumSearchesLittle(t *testing.T) {
 	_, _, err = w.c.db.Status(sqlite3.DBSTATUS_CACHE_HIT, true)
 	check(err)
 	for more := true; more; {
-		more, err = w.trimmer.vacuum(w)
+		more, err = w.trimmer.vacuum(w, stepPages)
 		check(err)
 	}
 	reads, _, err := w.c.db.Status(sqlite3.DBSTATUS_CACHE_HIT, false)

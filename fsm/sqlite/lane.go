@@ -298,7 +298,7 @@ func (l *Lane) runStep(s *session, n int) (Outcome, error) {
 	step, began := l.step(n), time.Now()
 	return s.guarded(&step, func() (Outcome, error) {
 		o, err := s.run(&step)
-		if err == nil && !o.Ended && time.Since(began) > LongStep {
+		if err == nil && !o.Ended && (time.Since(began) > LongStep || s.guard.mayOverflowVolume()) {
 			err = s.w.spill()
 		}
 		return o, err

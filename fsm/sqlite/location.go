@@ -13,16 +13,18 @@ import (
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/vfs/mvcc"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 // location is where the database is stored: in a file or in memory.
 type location struct {
-	path      string         // the database file; empty for an in-memory database
-	memory    string         // name of the in-memory database
-	space     *space.Account // Config.Space
-	shrinking bool           // true if a new file gets auto-vacuum; see FollowFormat
+	path      string              // the database file; empty for an in-memory database
+	memory    string              // name of the in-memory database
+	space     *space.Account      // Config.Space
+	volume    func() space.Volume // Config.Volume
+	shrinking bool                // true if a new file gets auto-vacuum; see FollowFormat
 
 	// replacing is write-locked while the database is being replaced. Without it, a new connection could
 	// find the old database, no database, or the old database with the new WAL. It is acquired before any
@@ -38,7 +40,7 @@ const (
 )
 
 func newLocation(cfg Config) location {
-	loc := location{path: cfg.Path, space: cfg.Space, replacing: &sync.RWMutex{}}
+	loc := location{path: cfg.Path, space: cfg.Space, volume: cfg.Volume, replacing: &sync.RWMutex{}}
 	if loc.path != "" {
 		return loc
 	}
@@ -66,6 +68,19 @@ func (loc *location) prepare() (exists bool, err error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// openCopy opens the copy for snapshots, and removes any copy in the other place. Snapshots do not depend on it,
+// because they have their own links or copies of its files.
+func openCopy(cfg Config) (*dbfile.Copy, error) {
+	dir, unused := cfg.Path+copySuffix, cfg.CopyDir
+	if cfg.Volume != nil {
+		dir, unused = unused, dir
+	}
+	if err := durable.RemoveAll(unused); err != nil {
+		return nil, err
+	}
+	return dbfile.OpenCopy(dir, cfg.Space)
 }
 
 // checkSize returns an error if the file ends within a page. SQLite would read the rest as

@@ -58,6 +58,9 @@ func (s *Store) Pin() *Pin {
 // space that the node is about to refuse all writes.
 func (s *Store) PinsFillDisk() bool {
 	pages := s.readers.walPages.Load()
+	if s.HasVolume() {
+		return pages > maxPinnedPages || s.walCrowdsVolume(pages)
+	}
 	return pages > maxPinnedPages || pages > restartPages && s.location.space.Check(pinMargin, false) != nil
 }
 

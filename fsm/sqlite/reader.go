@@ -277,7 +277,7 @@ func openReader(loc location, memory int64) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.scratch.space = loc.space
+	c.scratch.disk = &loc
 	// Disable the checkpoint on close. The last connection to a file would delete the WAL by name, and
 	// after a restore that name may belong to the WAL of a new database.
 	_, err = c.db.Config(sqlite3.DBCONFIG_NO_CKPT_ON_CLOSE, true)

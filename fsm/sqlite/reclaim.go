@@ -58,7 +58,10 @@ func (s *Store) RunChore() error {
 			return s.fatal(err)
 		}
 	}
-	return s.fatal(s.w.maintain(s.checkpointer.useGap))
+	if err := s.w.maintain(s.checkpointer.useGap); err != nil {
+		return s.fatal(err)
+	}
+	return s.relieveVolume()
 }
 
 // maintain runs a task that changes no data, unless w is nil. The transaction of w must be empty. If the disk or the
@@ -123,6 +126,7 @@ type reclaimPlan struct {
 // parameter short is true if the disk is nearly full. Reclaim blocks while SQL is running on the writing
 // connection in the background. The Reclaimer must not be used after ctx is done.
 func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
+	short = short || r.s.volumeIsTight(0)
 	var p reclaimPlan
 	err := r.withWriter(ctx, func(w *writer) (err error) {
 		p, err = r.survey(w, short)

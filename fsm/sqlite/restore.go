@@ -95,8 +95,8 @@ func (x *Restore) Local() bool {
 	return true
 }
 
-// Size returns the size of the attached database.
-func (x *Restore) Size() int64 { return x.size }
+// Fits reports whether the attached database fits beside the present one.
+func (x *Restore) Fits() bool { return x.s.location.checkRoom(x.size, false) == nil }
 
 // Read reads the attached files.
 func (x *Restore) Read(r io.Reader) error {
@@ -140,6 +140,9 @@ func (s *Store) Drop() error {
 		return err
 	}
 	err := s.replaceDatabase(s.location.remove)
+	if s.HasVolume() { // No cleaner frees space on the volume.
+		err = errors.Join(err, RemoveQuarantined(s.location.path))
+	}
 	s.at, s.replayUntil = position{}, 0
 	s.replaying.Store(true)
 	return err
@@ -158,7 +161,7 @@ func (x *Restore) write(b []byte) error {
 		}
 		x.file, x.to = f, durable.Sparse(f)
 	}
-	if err := x.s.location.space.Check(int64(len(b)), true); err != nil {
+	if err := x.s.location.checkRoom(int64(len(b)), true); err != nil {
 		return err
 	}
 	_, err := x.to.Write(b)

@@ -57,6 +57,9 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 
 // run runs a record on the writer.
 func (r *Runner) run(x *record.SQLExec, format uint64, now int64, seed uint64) (execResult, *fault.Error, error) {
+	if r.approved && r.s.HasVolume() {
+		defer r.s.writePatiently()()
+	}
 	all, f, err := r.s.w.exec(operation{
 		x: x, format: format, now: now, seed: seed,
 		shared: r.shared, quota: r.quota, counters: r.counters, approved: r.approved,

@@ -16,7 +16,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/internal/space"
 )
 
 const (
@@ -41,13 +40,13 @@ const (
 // of the database.
 type scratch struct {
 	vfs.VFS
-	name      string         // the engine's name for this VFS
-	path      string         // the path of the database file; empty for an in-memory database
-	space     *space.Account // nil disables the check
-	unlimited bool           // maxScratch does not apply
-	used      int64          // bytes in sorters and temporary tables
-	checked   int64          // the value of s.used up to which disk space has been checked
-	refused   error          // the error of the check for disk space
+	name      string    // the engine's name for this VFS
+	path      string    // the path of the database file; empty for an in-memory database
+	disk      *location // nil disables the check for disk space
+	unlimited bool      // maxScratch does not apply
+	used      int64     // bytes in sorters and temporary tables
+	checked   int64     // the value of s.used up to which disk space has been checked
+	refused   error     // the error of the check for disk space
 }
 
 // newScratch returns the scratch VFS for a connection to the database at loc, and the URI to
@@ -92,15 +91,27 @@ func (s *scratch) reserve(bytes int64) error {
 	s.used += bytes
 	if s.used > maxScratch && !s.unlimited {
 		s.refused = errScratch
-	} else if s.space != nil && s.used > s.checked {
-		if s.refused = s.space.Check(spaceStep, false); s.refused == nil {
-			s.checked = s.used + spaceStep
-		}
+	} else if s.disk != nil && s.used > s.checked {
+		s.refused = s.checkRoom()
 	}
 	if s.refused != nil {
 		return sqlite3.NOLFS // SQLite never returns NOLFS itself, so the code identifies this refusal.
 	}
 	return nil
+}
+
+// checkRoom returns an error unless the next writes fit. Queries may use the reserve of a volume that holds only the
+// database, because no log depends on it.
+func (s *scratch) checkRoom() error {
+	step, ownVolume := int64(spaceStep), s.disk.volume != nil
+	if ownVolume {
+		step = volumeStep
+	}
+	err := s.disk.checkRoom(step, ownVolume)
+	if err == nil {
+		s.checked = s.used + step
+	}
+	return err
 }
 
 // refusal returns the reason for which a statement failed with NOLFS.

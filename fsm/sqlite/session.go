@@ -161,10 +161,10 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 	}
 	c := s.w.c
 	c.setCounters(s.counters)
-	c.authorizer.querying, c.scratch.space = true, s.w.location.space
+	c.authorizer.querying, c.scratch.disk = true, &s.w.location
 	r := Reader{readers: pool, c: c, borrowed: true}
 	res, err := r.queryAt(ctx, q)
-	c.authorizer.querying, c.scratch.space, c.scratch.refused = false, nil, nil
+	c.authorizer.querying, c.scratch.disk, c.scratch.refused = false, nil, nil
 	// Only this node runs the query, so it must not affect the transaction. If an error, such as a full
 	// disk, has ended the transaction, rebuild it on a new connection.
 	if r.c == nil || c.host.IOErr != nil || c.host.IsDoomed() || c.db.GetAutocommit() {

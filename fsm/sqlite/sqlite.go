@@ -34,6 +34,11 @@ type Config struct {
 	Open bool
 	// Space is the account of the disk. If it is nil, space is not checked.
 	Space *space.Account
+	// Volume measures the file system of Path. It is nil if that is the disk of Space.
+	Volume func() space.Volume
+	// CopyDir is a directory on the disk of Space. If Volume is set, the copy for snapshots is kept there instead of
+	// beside the database, so that snapshots can link its files.
+	CopyDir string
 	// Readers is the maximum number of concurrent queries, each with FilesPerReader open files. Further
 	// queries wait. Zero means 64.
 	Readers int
@@ -86,6 +91,7 @@ type Store struct {
 	longLaneTime atomic.Int64    // see BackgroundTime
 	waiting      context.Context // canceled by StopWaiting
 	stopWaiting  context.CancelFunc
+	awaitsVolume atomic.Bool // see AwaitsVolume
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
@@ -113,7 +119,7 @@ func Open(cfg Config) (*Store, error) {
 	exists, err := s.location.prepare()
 	s.copy = &dbfile.Copy{}
 	if err == nil && cfg.Path != "" {
-		s.copy, err = dbfile.OpenCopy(s.location.path+copySuffix, cfg.Space)
+		s.copy, err = openCopy(cfg)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open: %w", err)

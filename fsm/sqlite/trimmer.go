@@ -24,9 +24,9 @@ func (t *trimmer) reclaim(w *writer, p *reclaimPlan, copied bool) (progress bool
 			return false, err
 		}
 	}
-	switch {
-	case p.vacuum && w.shrinks() && (restarts || w.pages < p.walPages):
-		p.vacuum, err = t.vacuum(w)
+	switch limit := w.location.vacuumPages(); {
+	case p.vacuum && w.shrinks() && limit >= batchPages && (restarts || w.pages < p.walPages):
+		p.vacuum, err = t.vacuum(w, limit)
 		progress = true
 	case restarts && (w.pages == 0 || w.walBytes() > p.walBytes):
 		err = t.rewriteHeader(w)
@@ -43,8 +43,8 @@ func (t *trimmer) reclaim(w *writer, p *reclaimPlan, copied bool) (progress bool
 	return progress, nil
 }
 
-// vacuum removes free pages for about stepTime, and reports whether any are left.
-func (t *trimmer) vacuum(w *writer) (more bool, err error) {
+// vacuum removes up to limit free pages for about stepTime, and reports whether any are left.
+func (t *trimmer) vacuum(w *writer, limit int64) (more bool, err error) {
 	free, err := w.c.pragmaNumber("freelist_count")
 	if err != nil {
 		return false, err
@@ -56,7 +56,7 @@ func (t *trimmer) vacuum(w *writer) (more bool, err error) {
 		return true, w.commitChore()
 	}
 	var removed int64
-	for began := time.Now(); removed < min(free, stepPages) && time.Since(began) < stepTime; removed += batchPages {
+	for began := time.Now(); removed < min(free, limit) && time.Since(began) < stepTime; removed += batchPages {
 		if err := w.c.db.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", batchPages)); err != nil {
 			return false, err
 		}

@@ -8,6 +8,7 @@
 //	space.go     measuring, and claims for large files
 //	shortage.go  waiting for a cleanup, and when writes are refused
 //	rewrite.go   which files a snapshot compacts if it cannot rewrite them all
+//	volume.go    the levels of a separate disk for the SQL database
 package space
 
 import (

@@ -42,6 +42,10 @@ type Info struct {
 	SQLNoRoom bool `json:"sql_no_room,omitempty"`
 	// SQLAwaitsRoom is true if that SQL is unfinished, and has had to wait for disk space.
 	SQLAwaitsRoom bool `json:"sql_awaits_room,omitempty"`
+	// SQLDiskLow is true if the member's SQL database has a disk of its own, and that disk is below its reserve.
+	SQLDiskLow bool `json:"sql_disk_low,omitempty"`
+	// SQLBytes is the disk space that a copy of the SQL database needs. It is zero before version 0.7.
+	SQLBytes int64 `json:"sql_bytes,omitempty"`
 	// DiskFull is true if the member has no disk space even for writes that free space.
 	DiskFull bool `json:"disk_full,omitempty"`
 	// DiskFree is the free disk space in bytes, or zero if it is unknown.

@@ -68,7 +68,8 @@ func (c *contest) winners(members []replication.MemberStatus, applied uint64, no
 			c.contenders[m.ID] = &contender{}
 		}
 		info := DecodeInfo(m.Info)
-		fit := m.Voter && m.Reachable && m.Applied >= applied && info.AtEase() && info.MemoryLow == ""
+		hasRoom := info.AtEase() && info.MemoryLow == "" && !info.SQLDiskLow
+		fit := m.Voter && m.Reachable && m.Applied >= applied && hasRoom
 		// m.Start is zero if the member runs an older version. Such a member is never chosen, because it could
 		// not hand the leadership back.
 		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > c.priority {

@@ -13,10 +13,11 @@ import (
 type Disk struct {
 	*space.Account // nil for an in-memory node, whose disk is never full
 
-	dir   string
-	probe func(dir string) (free, total uint64, err error)
-	total atomic.Uint64
-	err   atomic.Pointer[error] // the error of the last probe, or nil
+	dir    string
+	sqlDir string // the directory of the SQL database if it is on another file system, and otherwise ""
+	probe  func(dir string) (free, total uint64, err error)
+	total  atomic.Uint64
+	err    atomic.Pointer[error] // the error of the last probe, or nil
 }
 
 // NewDisk returns the disk of the data directory dir, not yet measured. If freeSpace is not
@@ -104,8 +105,14 @@ func (d *Disk) ExplainFull(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
+	what := "the data directory " + d.dir
 	free, _ := d.FreeSpace(d.dir)
-	return fmt.Errorf("the disk of the data directory %s is full, %d MiB are free: "+
+	if measure := d.SQLVolume(); measure != nil {
+		if forSQL := uint64(measure().Free); forSQL < free {
+			what, free = "the SQL database in "+d.sqlDir, forSQL
+		}
+	}
+	return fmt.Errorf("the disk of %s is full, %d MiB are free: "+
 		"remove other files or use a larger disk; no confirmed write is lost: %w",
-		d.dir, free>>20, err)
+		what, free>>20, err)
 }

@@ -34,13 +34,16 @@ func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 		vectorAdvice = "delete vectors or drop their collections"
 	}
 	halted, _ := filepath.Glob(in("halted-*"))
+	database, wal := []string{sqlPath, sqlPath + ".snapshot"}, []string{sqlPath + "-wal"}
+	sqlName := "the SQL database and its copy"
+	if d.sqlDir != "" {
+		database, wal = []string{in("sqlcopy")}, nil
+		sqlName = "the copy of the SQL database"
+	}
 	// A file with several hard links is counted only in the first part that contains it.
 	parts := []diskPart{
-		{
-			name: "the SQL database and its copy", paths: []string{sqlPath, sqlPath + ".snapshot"},
-			advice: "drop or empty SQL tables",
-		},
-		{name: "the WAL of SQL", paths: []string{sqlPath + "-wal"}, advice: "end long SQL transactions and queries"},
+		{name: sqlName, paths: database, advice: "drop or empty SQL tables"},
+		{name: "the WAL of SQL", paths: wal, advice: "end long SQL transactions and queries"},
 		{name: "vectors", paths: []string{in("vectors")}, advice: vectorAdvice},
 		{name: "the stream history", paths: []string{in("events")}, advice: "lower or unset WAL_RETENTION_SEGMENTS"},
 		{
@@ -73,11 +76,17 @@ func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 	return fmt.Sprintf("it uses %s: %s", strings.Join(sizes, ", "), strings.Join(advice[:min(2, len(advice))], ", "))
 }
 
-// StoreBytes returns the disk space of the node's stores, log and snapshots. sqlPath is the file of the SQL database.
+// StoreBytes returns the disk space of the node's stores, log and snapshots. sqlPath is the file of the SQL database,
+// which does not count if it is on another file system.
 func (d *Disk) StoreBytes(sqlPath string) (bytes int64) {
 	seen := map[uint64]bool{}
 	for _, name := range StoreDirs() {
-		bytes += allocatedUnder(filepath.Join(d.dir, name), seen)
+		if dir := filepath.Join(d.dir, name); dir != d.sqlDir {
+			bytes += allocatedUnder(dir, seen)
+		}
+	}
+	if d.sqlDir != "" {
+		return bytes
 	}
 	return bytes + allocatedUnder(sqlPath, seen)
 }

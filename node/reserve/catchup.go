@@ -60,6 +60,9 @@ func (r *Reserves) refusesSnapshot() bool {
 }
 
 func (r *Reserves) makeRoomForSnapshot(ctx context.Context, leader replication.Member, bytes int64) error {
+	if err := r.checkSQLVolume(ctx, leader, bytes); err != nil || r.cfg.Disk.Check(2*bytes, false) == nil {
+		return err
+	}
 	// A leader has all committed entries, so the damaged data from before a rebuild is of no further use.
 	if err := r.cfg.Rebuilder.RemoveDamaged(); err != nil {
 		return err
@@ -102,12 +105,19 @@ func (r *Reserves) checkFree(bytes int64) error { return r.cfg.Disk.Check(bytes+
 // can use the space of this node's SQL database and its copy.
 func (r *Reserves) fits(bytes, footprint int64) bool {
 	sql := r.cfg.Store.SQL()
-	return r.checkFree(max(bytes, footprint-sql.UsedBytes()-sql.CopiedBytes())) == nil
+	own := sql.CopiedBytes()
+	if !sql.HasVolume() {
+		own += sql.UsedBytes()
+	}
+	return r.checkFree(max(bytes, footprint-own)) == nil
 }
 
 // fitsWithoutSQL reports whether a snapshot of the given size could be received after fsm.FSM.Vacate.
 func (r *Reserves) fitsWithoutSQL(bytes int64) bool {
 	sql := r.cfg.Store.SQL()
+	if sql.HasVolume() {
+		return r.checkFree(bytes) == nil
+	}
 	return r.checkFree(bytes-sql.UsedBytes()-sql.WALBytes()) == nil
 }
 
@@ -149,11 +159,20 @@ func (r *Reserves) capacity() int64 {
 	return own + r.cfg.Disk.Free()
 }
 
-// footprintOf asks the leader once how much disk space a copy of its data needs.
+// footprintOf asks the leader once how much space a copy of its data needs on the disk of the data directory.
 func (r *Reserves) footprintOf(ctx context.Context, leader replication.Member) (bytes int64, known bool) {
+	info := r.ask(ctx, leader)
+	bytes = info.DiskFootprint
+	if r.cfg.Store.SQL().HasVolume() {
+		bytes -= info.SQLBytes
+	}
+	return bytes, bytes > 0
+}
+
+// ask returns the report of the leader, or the zero value if it does not answer in time.
+func (r *Reserves) ask(ctx context.Context, leader replication.Member) cluster.Info {
 	ctx, cancel := r.cfg.Members.WithTimeout(ctx)
 	defer cancel()
 	_, info, _ := r.cfg.Replica.Members.Ask(ctx, leader) // There is no info after an error.
-	bytes = cluster.DecodeInfo(info).DiskFootprint
-	return bytes, bytes > 0
+	return cluster.DecodeInfo(info)
 }

@@ -129,6 +129,7 @@ func (r *Reserves) DiskHealth() host.Check {
 	r.disk.mu.Lock()
 	warnings := []string{c.Warning, r.disk.vacuum}
 	r.disk.mu.Unlock()
+	warnings = append(warnings, r.sqlVolumeWarning())
 	if r.refusesSnapshot() {
 		warnings = append(warnings, "this node cannot catch up, because the leader's snapshot does not fit: "+
 			"delete data or use a larger disk")

@@ -17,6 +17,7 @@
 //	catchup.go       finding room on a follower that is behind
 //	startover.go     replacing the data of a follower that finds no room
 //	reclaim.go       returning the space of deleted SQL rows
+//	sqlvolume.go     refusing SQL if the database has a disk of its own
 package reserve
 
 import (
@@ -147,6 +148,8 @@ type Reserves struct {
 	nearLimit task.Signal  // wakes react when a write arrives while a disk may be about to run short
 	preparing atomic.Bool  // true during PrepareInstall
 	refusedAt atomic.Int64 // when a snapshot was last refused for lack of space, in Unix nanoseconds, or 0
+
+	sqlRefusal atomic.Pointer[fault.Error] // the result of sqlRefusalOf at the last poll
 }
 
 // New returns Reserves that refuse nothing until Run is called.
@@ -166,7 +169,9 @@ func (r *Reserves) Admit(urgency write.Urgency) error { return r.refusals.admit(
 // decide derives from the members' reports which writes wait and which are refused.
 func (r *Reserves) decide(members []replication.MemberStatus) {
 	r.refusals.update(members, r.cfg.Members.Self())
-	r.voters.update(cluster.VotersOf(members))
+	voters := cluster.VotersOf(members)
+	r.voters.update(voters)
+	r.sqlRefusal.Store(sqlRefusalOf(voters))
 }
 
 // Pace is called on the leader with the size of each entry, by one goroutine. It delays the entry if writes would
@@ -206,6 +211,7 @@ func (r *Reserves) Run(ctx context.Context) {
 			members = r.cfg.Members.Poll(ctx)
 		}
 		r.decide(members)
+		r.leaveLowSQLVolume(ctx, members)
 		r.pacer.update(members)
 		r.cfg.OnMeasured(members)
 	}

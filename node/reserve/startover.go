@@ -2,6 +2,7 @@ package reserve
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/space"
@@ -59,7 +60,7 @@ func (r *Reserves) AwaitRescue(ctx context.Context) (retry bool) {
 // lacksRoom reports whether the disk keeps this node from storing entries, applying them, or receiving a snapshot.
 func (r *Reserves) lacksRoom() bool {
 	if r.cfg.Replica.Applying() {
-		return r.cfg.Store.SQLTransactions().Stats().NoRoom
+		return r.cfg.Store.SQLTransactions().Stats().NoRoom || r.cfg.Store.SQL().AwaitsVolume()
 	}
 	return !r.cfg.Replica.Installing() && (r.cfg.Disk.Full() || r.refusesSnapshot())
 }
@@ -68,7 +69,7 @@ func (r *Reserves) lacksRoom() bool {
 // can do without it.
 func (r *Reserves) startingOverHelps(ctx context.Context) bool {
 	leader, found := r.findLeader(ctx)
-	if !found {
+	if !found || r.checkSQLVolume(ctx, leader, math.MaxInt64) != nil {
 		return false
 	}
 	footprint, known := r.footprintOf(ctx, leader)

@@ -35,7 +35,7 @@ func awaitWAL(ctx context.Context, store *fsm.FSM, disk *space.Account, limit in
 	progressed := time.Now()
 	for ok := true; ok; ok = task.Sleep(ctx, space.Poll) {
 		switch size := store.SQL().WALBytes(); {
-		case size <= limit || disk.Shortfall()+size <= 0:
+		case size <= limit || store.SQL().HasVolume() || disk.Shortfall()+size <= 0:
 			return
 		case store.SQL().WALWillShrink() && disk.State() < space.Stopped:
 			progressed = time.Now()

@@ -1,0 +1,129 @@
+package e2e
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// newSQLVolumeCluster starts nodes with large disks, whose SQL databases are on volumes of the given sizes in MiB.
+// The first node leads.
+func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
+	c := newTmpfsCluster(t, len(sizes), 4096)
+	for i, p := range c.nodes {
+		dir := sqlVolumeOf(p)
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := unix.Mount("tmpfs", dir, "tmpfs", 0, tmpfsSize(sizes[i])); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
+		p.environ = []string{"SQLITE_DB_PATH=" + filepath.Join(dir, "sql.db"), "RAFT_LOG_MAX_BYTES=16777216"}
+	}
+	c.start()
+	if first := c.nodes[0]; c.Leader() != first {
+		first.command("cluster", "lead", first.ID, "--endpoints", first.URL)
+	}
+	return c
+}
+
+func sqlVolumeOf(p *Process) string { return p.Dir + "-sql" }
+
+// fillSQLVolume creates a file that takes all free space on the SQL volume of p, which must be below 100 MiB.
+func fillSQLVolume(p *Process) (file string) {
+	file = filepath.Join(sqlVolumeOf(p), "other")
+	if err := os.WriteFile(file, make([]byte, 100<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
+		p.t.Fatalf("the volume is not full: %v", err)
+	}
+	return file
+}
+
+// awaitRows extends s to the given number of MiB, and repeats the writes that are refused.
+func (c *diskCluster) awaitRows(s *bulkSet, mib int) {
+	c.t.Helper()
+	for s.mib() < mib {
+		c.within(c.patience/3, "room for rows", func() error { return c.extend(s, bulkBatch/4) })
+	}
+}
+
+// TestDiskOfSQLFills checks that a full SQL volume refuses only SQL that adds data, and that dropping a table helps.
+func TestDiskOfSQLFills(t *testing.T) {
+	for name, sizes := range map[string][]uint64{
+		"single": {100}, "tiny": {24}, "cluster": {64, 64, 64}, "followers": {1024, 200, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, size := newSQLVolumeCluster(t, sizes...), int(sizes[len(sizes)-1])
+			p := c.nodes[len(sizes)-1]
+			first, second := bulkRows("first"), bulkRows("second")
+			c.load(first, size/2)
+			for range 3 {
+				c.overwrite(first, first.count)
+			}
+			if c.send(insertMiB("first", size)) == nil {
+				t.Fatal("a statement that exceeds the volume was accepted")
+			}
+			c.writeUntilFull("SQL tables", func() error { return c.extend(second, 8) })
+			c.awaitWarning(p, "the disk of the SQL database")
+			c.load(bulkKeys("keys"), 4)
+			c.checkBackup()
+			c.kill(p)
+			c.launch(p)
+			c.awaitEqual()
+			c.write(bulkSQL("DROP TABLE IF EXISTS first"))
+			c.awaitRows(second, size*3/4)
+			c.awaitEqual()
+		})
+	}
+}
+
+// TestDiskOfSQLIsTaken checks that a node serves keys while other files take all space on its SQL volume.
+func TestDiskOfSQLIsTaken(t *testing.T) {
+	c, rows := newSQLVolumeCluster(t, 64), bulkRows("rows")
+	p := c.nodes[0]
+	c.load(rows, 8)
+	other := fillSQLVolume(p)
+	for range 2 {
+		c.fillWith(rows, "SQL tables")
+		c.load(bulkKeys("keys"), 2)
+		c.checkBackup()
+		c.kill(p)
+		c.start()
+	}
+	os.Remove(other)
+	c.awaitRows(rows, 24)
+}
+
+// TestDiskOfSQLOnOneNode checks that a majority takes SQL while one node has no room for it, and that this node
+// recovers by itself once the table is dropped.
+func TestDiskOfSQLOnOneNode(t *testing.T) {
+	for _, variant := range []string{"entries", "snapshot"} {
+		t.Run(variant, func(t *testing.T) {
+			c, rows := newSQLVolumeCluster(t, 32, 256, 256), bulkRows("rows")
+			small := c.nodes[0]
+			c.target = c.nodes[1]
+			c.load(rows, 4)
+			if variant == "snapshot" {
+				c.kill(small)
+			}
+			c.awaitRows(rows, 48)
+			if variant == "snapshot" {
+				c.turnLogOver()
+				c.launch(small)
+				c.within(c.patience, "the refusal of the snapshot", func() error {
+					if _, report := small.Ready(t.Context()); !strings.Contains(report, "does not fit") {
+						return errors.New(report)
+					}
+					return nil
+				})
+			}
+			c.awaitUnready(small)
+			c.write(bulkSQL("DROP TABLE IF EXISTS rows"))
+			c.awaitEqual()
+		})
+	}
+}

@@ -1,0 +1,43 @@
+package host
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/kissvdb/kissvdb/internal/space"
+)
+
+// FindSQLVolume finds out whether the SQL database at path is on another file system than the data directory. It must
+// be called after the data directory is locked, and before d is used concurrently.
+//
+// The criterion is whether a hard link can connect the two, which snapshots depend on. Device numbers would not reveal
+// bind mounts and project quotas.
+func (d *Disk) FindSQLVolume(path string) error {
+	dir, link := filepath.Dir(path), path+".link"
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	_ = os.Remove(link) // The link exists only after a crash.
+	err := os.Link(filepath.Join(d.dir, lockFile), link)
+	if err == nil {
+		return os.Remove(link)
+	}
+	if errors.Is(err, syscall.EXDEV) {
+		d.sqlDir = dir
+	}
+	return nil
+}
+
+// SQLVolume returns a function that measures the file system of the SQL database, or nil if that is the file system of
+// the data directory. If a measurement fails, the volume counts as full.
+func (d *Disk) SQLVolume() func() space.Volume {
+	if d.sqlDir == "" {
+		return nil
+	}
+	return func() space.Volume {
+		free, total, _ := d.probe(d.sqlDir)
+		return space.Volume{Free: int64(free), Total: int64(total)}
+	}
+}
