@@ -348,7 +348,7 @@ func (r *Replica) Leadership() <-chan bool { return r.raft.Leadership.Changes() 
 // Resign demotes this node to a non-voter if it is a transient member of an elastic cluster, that is, a node that
 // is a member only while it runs. A process should call Resign before it stops. See membership.Joiner.Resign.
 func (r *Replica) Resign(ctx context.Context) error {
-	if _, halted := r.Halter.Offset(); halted || r.Stranded() != nil {
+	if _, halted := r.Halter.Offset(); halted || r.stranded.Load() != nil {
 		return nil // Such a node does not vote anyway.
 	}
 	return r.joiner.Resign(ctx)
