@@ -127,3 +127,34 @@ func TestDiskOfSQLOnOneNode(t *testing.T) {
 		})
 	}
 }
+
+// TestDiskOfSQLWithoutCopy checks that a node needs no room to create the copy of its database in the data directory,
+// where release 0.6.0 had none.
+func TestDiskOfSQLWithoutCopy(t *testing.T) {
+	c, rows := newSQLVolumeCluster(t, 128), bulkRows("rows")
+	p := c.nodes[0]
+	c.load(rows, 40)
+	c.backUp(p, nil)
+	c.overwrite(rows, 8)
+	const digest = "SELECT count(*), sum(id * unicode(hex(substr(b, 1, 1)))) FROM rows"
+	want := p.query(t, digest, 0)
+	c.kill(p)
+	if err := os.RemoveAll(filepath.Join(p.Dir, "sqlcopy")); err != nil {
+		t.Fatal(err)
+	}
+	before := p.diskUsed()
+	c.start()
+	if copied, _ := os.ReadDir(filepath.Join(p.Dir, "sqlcopy")); len(copied) < 5 || p.diskUsed() > before+20 {
+		t.Errorf("the copy has %d files, and the disk use went from %d to %d MiB", len(copied), before, p.diskUsed())
+	}
+	// The next snapshot must also have the rows that the previous one lacked.
+	c.backUp(p, nil)
+	p.stop()
+	if err := os.Remove(filepath.Join(sqlVolumeOf(p), "sql.db")); err != nil {
+		t.Fatal(err)
+	}
+	c.start()
+	if got := p.query(t, digest, 0); got != want {
+		t.Errorf("the restored table has the digest %s, want %s", got, want)
+	}
+}

@@ -76,7 +76,7 @@ func (x *Restore) addDatabase(r *record.Reader) error {
 
 // Local reports whether the store's existing database can be kept instead of reading the attached files.
 // That is usually the case after a restart, when the database has the same history as the snapshot and is
-// at or ahead of its position.
+// at or ahead of its position. If only the copy lacks the files, Local returns false, but the database is still kept.
 func (x *Restore) Local() bool {
 	if x.at.entry == 0 || !x.attached {
 		return true
@@ -92,18 +92,22 @@ func (x *Restore) Local() bool {
 		return false
 	}
 	x.local = true
-	return true
+	return !x.lacksCopy()
 }
 
-// Fits reports whether the attached database fits beside the present one.
-func (x *Restore) Fits() bool { return x.s.location.checkRoom(x.size, false) == nil }
+// lacksCopy reports whether the copy for snapshots is incomplete in Config.CopyDir. Read then links the files of
+// the snapshot, because the disk may have no room to copy the database again.
+func (x *Restore) lacksCopy() bool { return x.s.HasVolume() && x.s.copy.Size() < x.size }
+
+// Fits reports whether the attached database fits beside the present one, or need not be written.
+func (x *Restore) Fits() bool { return x.local || x.s.location.checkRoom(x.size, false) == nil }
 
 // Read reads the attached files.
 func (x *Restore) Read(r io.Reader) error {
 	if !x.attached {
 		return nil
 	}
-	if _, links := r.(durable.Linker); !links || x.local || x.s.location.path == "" {
+	if _, links := r.(durable.Linker); !links || x.local && !x.lacksCopy() || x.s.location.path == "" {
 		return x.readChunks(r, func(int, int64) error { return nil })
 	}
 	return x.s.copy.Adopt(r, x.size, func(link func(int, int64) error) error { return x.readChunks(r, link) })
