@@ -158,3 +158,27 @@ func TestDiskOfSQLWithoutCopy(t *testing.T) {
 		t.Errorf("the restored table has the digest %s, want %s", got, want)
 	}
 }
+
+// TestDiskOfSQLHasRoomAgain checks that a node that could not restore its database keeps its data once there is room.
+func TestDiskOfSQLHasRoomAgain(t *testing.T) {
+	c := newSQLVolumeCluster(t, 64, 64, 64)
+	p := c.nodes[2]
+	c.load(bulkRows("rows"), 8)
+	c.awaitEqual()
+	c.backUp(p, nil)
+	p.stop()
+	if err := os.Remove(filepath.Join(sqlVolumeOf(p), "sql.db")); err != nil {
+		t.Fatal(err)
+	}
+	other := fillSQLVolume(p)
+	if err := os.Truncate(other, 62<<20); err != nil {
+		t.Fatal(err)
+	}
+	c.launch(p)
+	c.awaitUnready(p)
+	os.Remove(other)
+	c.awaitEqual()
+	if c.gauges[p].rebuilt.Load() {
+		t.Error("the node has deleted its data, although it had room to restore the database")
+	}
+}

@@ -41,13 +41,14 @@ func (r *Reserves) watchProgress(ctx context.Context) {
 // AwaitRescue replaces all other loops on a node that is stranded; see replication.Replica.Stranded. It returns true
 // when the node should try its restore again, and false once the node starts over or ctx ends.
 func (r *Reserves) AwaitRescue(ctx context.Context) (retry bool) {
-	disk := r.cfg.Disk
+	disk, sql := r.cfg.Disk, r.cfg.Store.SQL()
 	disk.Measure()
+	volume := sql.Volume()
 	for began, free := time.Now(), disk.Free(); task.Sleep(ctx, Interval); {
 		helps := r.startingOverHelps(ctx)
 		due := time.Since(began) > restoreRetry || time.Since(began) > shortPatience && r.isNeeded(ctx)
 		disk.Measure()
-		if due || disk.Free() > free+space.Floor {
+		if due || disk.Free() > free+space.Floor || sql.Volume().Free > volume.Free+volume.Reserve()/4 {
 			return true
 		}
 		if helps && r.startOver(ctx) {
