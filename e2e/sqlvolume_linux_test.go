@@ -182,3 +182,23 @@ func TestDiskOfSQLHasRoomAgain(t *testing.T) {
 		t.Error("the node has deleted its data, although it had room to restore the database")
 	}
 }
+
+// TestDiskOfSQLIsShared checks that the temporary files of a query leave room for the log if the SQL volume is another
+// mount of the same disk, as two volumes of a container usually are.
+func TestDiskOfSQLIsShared(t *testing.T) {
+	c := newTmpfsCluster(t, 1, 320)
+	p := c.nodes[0]
+	dir := filepath.Join(p.Dir, "mounted")
+	if err := errors.Join(os.Mkdir(dir, 0o700), unix.Mount(dir, dir, "", unix.MS_BIND, "")); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
+	p.environ = []string{"SQLITE_DB_PATH=" + filepath.Join(dir, "sql.db")}
+	c.start()
+	c.load(bulkRows("rows"), 2)
+	const query = `WITH pairs AS MATERIALIZED (SELECT x.b FROM rows x, rows y WHERE y.id < 64)
+		SELECT sum(length(b)) FROM pairs`
+	if c.send(bulkPost("/v1/sql/query", map[string]any{"sql": query})) == nil {
+		t.Error("a query with 128 MiB of temporary data has used the reserve of the data directory")
+	}
+}

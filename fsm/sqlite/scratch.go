@@ -47,6 +47,8 @@ type scratch struct {
 	used      int64     // bytes in sorters and temporary tables
 	checked   int64     // the value of s.used up to which disk space has been checked
 	refused   error     // the error of the check for disk space
+
+	checkedOnVolume int64 // like checked, for Config.Volume
 }
 
 // newScratch returns the scratch VFS for a connection to the database at loc, and the URI to
@@ -91,7 +93,7 @@ func (s *scratch) reserve(bytes int64) error {
 	s.used += bytes
 	if s.used > maxScratch && !s.unlimited {
 		s.refused = errScratch
-	} else if s.disk != nil && s.used > s.checked {
+	} else if s.disk != nil {
 		s.refused = s.checkRoom()
 	}
 	if s.refused != nil {
@@ -100,18 +102,22 @@ func (s *scratch) reserve(bytes int64) error {
 	return nil
 }
 
-// checkRoom returns an error unless the next writes fit. Queries may use the reserve of a volume that holds only the
-// database, because no log depends on it.
+// checkRoom returns an error unless the next writes fit. Queries may use the reserve of the database's own volume. They
+// must still leave the reserve of the data directory, because bind mounts and subvolumes share their free space.
 func (s *scratch) checkRoom() error {
-	step, ownVolume := int64(spaceStep), s.disk.volume != nil
-	if ownVolume {
-		step = volumeStep
+	if s.used > s.checked {
+		if err := s.disk.space.Check(spaceStep, false); err != nil {
+			return err
+		}
+		s.checked = s.used + spaceStep
 	}
-	err := s.disk.checkRoom(step, ownVolume)
-	if err == nil {
-		s.checked = s.used + step
+	if s.disk.volume != nil && s.used > s.checkedOnVolume {
+		if err := s.disk.checkRoom(volumeStep, true); err != nil {
+			return err
+		}
+		s.checkedOnVolume = s.used + volumeStep
 	}
-	return err
+	return nil
 }
 
 // refusal returns the reason for which a statement failed with NOLFS.
