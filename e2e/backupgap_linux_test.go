@@ -102,3 +102,21 @@ func TestDiskBackupGapIsReported(t *testing.T) {
 	c.start()
 	c.awaitWarning(p, gap)
 }
+
+// TestDiskBackupBeginsWithoutGap checks that no gap is reported when a target of plain backups first gets a log.
+func TestDiskBackupBeginsWithoutGap(t *testing.T) {
+	c := newTmpfsCluster(t, 1, 1024)
+	p, target := c.nodes[0], filepath.Join(c.scratch, "backups")+"/"
+	p.environ = []string{fmt.Sprint("RAFT_LOG_MAX_BYTES=", 16<<20)}
+	c.start()
+	c.load(bulkKeys("first"), 1)
+	p.command("backup", target, "--endpoints", p.URL)
+	c.turnLogOver()
+	p.stop()
+	p.args = append(p.args, "--backup-to", target)
+	c.start()
+	c.awaitBackedUp(p)
+	if _, report := p.Ready(t.Context()); strings.Contains(report, "has a gap") {
+		t.Errorf("the node warns of a gap: %s", report)
+	}
+}

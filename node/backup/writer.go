@@ -59,6 +59,8 @@ type writer struct {
 	nextFull time.Time
 	// olderFull is true if the last full backup was taken before the cluster was upgraded.
 	olderFull bool
+	// plainAt is the index of the newest backup if the repository had only backups without a log, and otherwise zero.
+	plainAt uint64
 }
 
 // locate initializes w from the repository's content. In particular, it sets w.at to the index after which the
@@ -75,7 +77,15 @@ func (w *writer) locate(ctx context.Context) error {
 		if w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index); err != nil || w.at > newest.Index {
 			return err
 		}
-		return w.rewind(ctx)
+		last, err := w.repository.LastIndex(ctx, w.cluster)
+		if err != nil {
+			return err
+		}
+		if last == 0 && !newest.Continuous {
+			w.plainAt = newest.Index
+		}
+		w.rewind(last)
+		return nil
 	}
 	if w.origin, err = w.src.Log.Origin(); err != nil {
 		return err
@@ -102,24 +112,24 @@ func (w *writer) recallGaps(ctx context.Context) {
 
 // skipGap reports that the entries after w.at are gone, and makes the backup resume with a full backup.
 func (w *writer) skipGap() {
-	w.log.Warn("the backup has a gap, because the log was compacted before it was saved: a full backup follows",
-		"target", w.cfg.To.Name, "after_entry", w.at)
-	w.progress.update(func(p *Progress) { p.Gap = time.Now() })
+	if w.plainAt == 0 || w.at > w.plainAt { // A log that has not begun cannot have a gap.
+		w.log.Warn("the backup has a gap, because the log was compacted before it was saved: a full backup follows",
+			"target", w.cfg.To.Name, "after_entry", w.at)
+		w.progress.update(func(p *Progress) { p.Gap = time.Now() })
+	}
 	w.at, w.restorable = 0, false
 	w.last, w.origin = nil, nil
 }
 
-// rewind moves w.at back to the end of the archived log if that log ends before the newest full backup and this
+// rewind moves w.at back to last, the end of the archived log, if that log ends before the newest full backup and this
 // node still has the missing entries. These entries are needed to restore a point in time between the end of the
 // archived log and that backup.
-func (w *writer) rewind(ctx context.Context) error {
-	last, err := w.repository.LastIndex(ctx, w.cluster)
-	if err == nil && last > 0 && last < w.at {
+func (w *writer) rewind(last uint64) {
+	if last > 0 && last < w.at {
 		if _, missing := w.src.Log.ReadLog(last, 1); missing == nil {
 			w.at = last
 		}
 	}
-	return err
 }
 
 // canLog reports whether the entries after w.at can be written. If not, a full backup must begin first.
