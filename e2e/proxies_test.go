@@ -91,6 +91,7 @@ func TestProxies(t *testing.T) {
 			p := startProxy(t, kind.name, c.urls())
 			t.Run("fresh reads", func(t *testing.T) { testFreshReads(t, p) })
 			t.Run("keys", func(t *testing.T) { testProxiedKeys(t, p) })
+			t.Run("paths", func(t *testing.T) { testProxiedPaths(t, p) })
 			t.Run("events at once", func(t *testing.T) { testEventsUnbuffered(t, p) })
 			t.Run("pages", func(t *testing.T) { testProxiedPages(t, p) })
 			t.Run("overload", func(t *testing.T) { testOverloadPasses(t, c, kind.name) })
@@ -275,6 +276,23 @@ func testProxiedKeys(t *testing.T, p *Client) {
 			if _, err := to.Do(ctx, http.MethodPut, path, Put{Value: []byte("1")}, &item); err != nil || item.Key != key {
 				t.Errorf("%s: put %q: %q, %v", to.URL, key, item.Key, err)
 			}
+		}
+	}
+}
+
+// testProxiedPaths checks that the proxy removes the prefix /kiss and nothing else. If it cleaned the path, deleting
+// the document "." would delete its collection.
+func testProxiedPaths(t *testing.T, p *Client) {
+	ctx := requestContext(t)
+	for _, collection := range []string{"/v1/doc/kiss/", "/kiss/v1/doc/kiss/"} {
+		if _, err := p.Do(ctx, http.MethodPut, collection+"1", map[string]int{"n": 1}, nil); err != nil {
+			t.Fatalf("put into %s: %v", collection, err)
+		}
+		if _, err := p.Do(ctx, http.MethodDelete, collection+".", nil, nil); err == nil {
+			t.Errorf("an unescaped dot after %s was not refused", collection)
+		}
+		if _, err := p.Do(ctx, http.MethodGet, collection+"1?consistency=linearizable", nil, nil); err != nil {
+			t.Errorf("get from %s: %v", collection, err)
 		}
 	}
 }
