@@ -151,7 +151,7 @@ func (c *cluster) add(config nodeConfig) (*member, error) {
 	p := &member{
 		Client:   &e2e.Client{URL: "http://" + config.Listen, Key: apiKey, HTTP: c.httpClient()},
 		platform: c.platform, config: config, log: log,
-		environment: environment{Links: map[string]link{}, FreeSpace: ampleSpace},
+		environment: environment{Links: map[string]link{}, Capacity: ampleSpace},
 	}
 	return p, p.start()
 }

@@ -181,10 +181,10 @@ func network(degrade func(l *link, r *rand.Rand), heal func(*link)) func(*cluste
 }
 
 // fillDisk leaves so little space for a node that it must refuse writes.
-func fillDisk(_ *cluster, p *member, r *rand.Rand) error {
-	p.configure(func(o *environment) { o.FreeSpace = lowSpace })
+func fillDisk(c *cluster, p *member, r *rand.Rand) error {
+	c.limitSpace(p, lowSpace)
 	linger(r)
-	p.configure(func(o *environment) { o.FreeSpace = ampleSpace })
+	c.unlimitSpace(p)
 	return nil
 }
 
@@ -193,13 +193,8 @@ func fillDisk(_ *cluster, p *member, r *rand.Rand) error {
 // cannot hold, and deletes a key that does not exist.
 func fillAll(c *cluster, p *member, r *rand.Rand) error {
 	for _, one := range c.nodes {
-		if d := c.disks[one.config.ID]; d != nil {
-			d.Limit(lowSpace)
-			defer d.Unlimit()
-			continue
-		}
-		one.configure(func(o *environment) { o.FreeSpace = lowSpace })
-		defer one.configure(func(o *environment) { o.FreeSpace = ampleSpace })
+		c.limitSpace(one, lowSpace)
+		defer c.unlimitSpace(one)
 	}
 	never := uint64(1 << 40)
 	err := eventually(recoveryTimeout, "a write to be refused on full disks", func(ctx context.Context) error {
@@ -224,10 +219,10 @@ func fillAll(c *cluster, p *member, r *rand.Rand) error {
 // must still elect a leader and serve reads.
 func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 	for _, one := range c.nodes {
-		defer one.configure(func(o *environment) { o.FreeSpace = ampleSpace })
+		defer c.unlimitSpace(one)
 	}
 	err := killAll(c, r, func(one *member) error {
-		one.configure(func(o *environment) { o.FreeSpace = 48 << 20 })
+		c.limitSpace(one, fullSpace)
 		return nil
 	})
 	if err != nil {

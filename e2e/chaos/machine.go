@@ -18,10 +18,11 @@ import (
 
 // machine is the simulated computer of a node. It holds the state that survives restarts of the node.
 type machine struct {
-	links     *links
-	freeSpace atomic.Uint64
-	// tightUntil is the time in Unix nanoseconds until which no more than tightSpace is free.
-	tightUntil atomic.Int64
+	links *links
+	// diskSize holds environment.Capacity.
+	diskSize atomic.Uint64
+	// shortage is the most recent shortage of disk space, or nil.
+	shortage atomic.Pointer[shortage]
 	// exhausted makes the peer listener fail as if the process had run out of file descriptors.
 	exhausted atomic.Bool
 	cache     pageCache
@@ -30,12 +31,18 @@ type machine struct {
 	booted time.Time
 }
 
-// free returns the free disk space.
-func (m *machine) free() uint64 {
-	if time.Now().UnixNano() < m.tightUntil.Load() {
-		return min(m.freeSpace.Load(), tightSpace)
+// A shortage limits the capacity of a disk for some time.
+type shortage struct {
+	capacity uint64
+	until    time.Time
+}
+
+// capacity returns how many bytes the node's files may take up.
+func (m *machine) capacity() uint64 {
+	if s := m.shortage.Load(); s != nil && time.Now().Before(s.until) {
+		return min(m.diskSize.Load(), s.capacity)
 	}
-	return m.freeSpace.Load()
+	return m.diskSize.Load()
 }
 
 // peerListener is the listener of a machine's peer port.

@@ -45,8 +45,8 @@ type nodeConfig struct {
 	// Foreign excludes the node from the invariant checks. It is set for nodes of other clusters, and for a
 	// second process with a member's id.
 	Foreign bool
-	// RealDisk makes the node ask the file system for the free space, instead of using
-	// environment.FreeSpace.
+	// RealDisk makes the node ask the file system for the free space, instead of deriving it from
+	// environment.Capacity.
 	RealDisk bool
 	// Backup is the directory of the continuous backup.
 	Backup string
@@ -112,16 +112,18 @@ func (t tuning) events() event.Config {
 
 // environment is the state of a node's network and disk.
 type environment struct {
-	Links     map[string]link // the links to the other nodes, by node id
-	FreeSpace uint64
+	Links    map[string]link // the links to the other nodes, by node id
+	Capacity uint64          // the size of the disk, which holds only the data directory
 }
 
 // These are amounts of free disk space. With lowSpace, a node refuses new writes at once, but finishes the
-// writes in progress and accepts deletes. With tightSpace, it accepts all writes, but keeps cleaning up.
+// writes in progress and accepts deletes. With tightSpace, it accepts all writes, but keeps cleaning up. With
+// fullSpace, it accepts no writes at all.
 const (
 	ampleSpace = 10 << 30
 	tightSpace = 300 << 20
 	lowSpace   = 160 << 20
+	fullSpace  = 48 << 20
 )
 
 // apiKey is the key of the cluster. It also signs tokens.
@@ -136,7 +138,7 @@ type server struct {
 	opened  func() // called when the node is open
 }
 
-func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, error) {
+func newServer(c nodeConfig, log io.Writer, capacity func() uint64) (*server, error) {
 	t := c.Tuning
 	cfg := node.Config{
 		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos",
@@ -158,7 +160,7 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 	// disagree on which requests exceed the step limit.
 	cfg.SQL.MeterScale = func() float64 { return math.Exp2(2*rand.Float64() - 1) }
 	if !c.RealDisk {
-		hooks.FreeSpace = func(string) (uint64, error) { return freeSpace(), nil }
+		hooks.FreeSpace = func(string) (uint64, error) { return freeSpace(c.Dir, capacity()), nil }
 	}
 	if t.BackupInterval > 0 {
 		cfg.Backup = node.ContinuousBackup{To: archive.Target{Name: c.Backup}, Interval: t.BackupInterval}

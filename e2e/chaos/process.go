@@ -110,8 +110,8 @@ func runProcess(text string, in io.Reader, log io.Writer) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	links := newLinks(c.Peers, processes{}.dial)
-	var free atomic.Uint64
-	free.Store(ampleSpace)
+	var capacity atomic.Uint64
+	capacity.Store(ampleSpace)
 	go func() {
 		for decoder := json.NewDecoder(in); ; {
 			var env environment
@@ -119,10 +119,10 @@ func runProcess(text string, in io.Reader, log io.Writer) error {
 				os.Exit(1)
 			}
 			links.set(env.Links)
-			free.Store(env.FreeSpace)
+			capacity.Store(env.Capacity)
 		}
 	}()
-	s, err := newServer(c, log, free.Load)
+	s, err := newServer(c, log, capacity.Load)
 	if err != nil {
 		return err
 	}

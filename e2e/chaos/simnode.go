@@ -93,7 +93,7 @@ func (s *simulator) provision(c nodeConfig) *machine {
 func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance, error) {
 	m := s.provision(c)
 	n := &simNode{simulator: s, machine: m, config: c, log: log, host: s.network.NewHost(), done: make(chan struct{})}
-	server, err := newServer(c, n, m.free)
+	server, err := newServer(c, n, m.capacity)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ type simNode struct {
 
 func (n *simNode) configure(env environment) {
 	n.machine.links.set(env.Links)
-	n.machine.freeSpace.Store(env.FreeSpace)
+	n.machine.diskSize.Store(env.Capacity)
 }
 
 // signal implements instance. A paused node neither sends nor receives, but its timers run.

@@ -13,8 +13,13 @@ import (
 // files one by one. The shortage outlasts the call, so that the following faults hit the same nodes.
 func (s *simulator) tightenDisks(c *cluster, p *member, r *rand.Rand) error {
 	until := time.Now().Add(between(r, 5*time.Second, 40*time.Second))
+	// The disks are sized for the largest data directory, so that a node that is behind has room to catch up.
+	var used uint64
+	for _, one := range c.nodes {
+		used = max(used, usedSpace(one.config.Dir))
+	}
 	for _, one := range choose(r, []*member{p}, c.nodes) {
-		s.machine(one.config.ID).tightUntil.Store(until.UnixNano())
+		s.machine(one.config.ID).shortage.Store(&shortage{capacity: used + tightSpace, until: until})
 	}
 	linger(r)
 	return nil
@@ -22,11 +27,11 @@ func (s *simulator) tightenDisks(c *cluster, p *member, r *rand.Rand) error {
 
 // installOnLowDisk keeps p down until it probably needs a snapshot, and starts it with so little space that it deletes
 // its SQL database and its older snapshots for the install. It then kills p, which may not have caught up yet.
-func installOnLowDisk(_ *cluster, p *member, r *rand.Rand) error {
-	defer p.configure(func(o *environment) { o.FreeSpace = ampleSpace })
+func installOnLowDisk(c *cluster, p *member, r *rand.Rand) error {
+	defer c.unlimitSpace(p)
 	err := restartAfter(p, r, p.kill, func() error {
 		time.Sleep(between(r, time.Second, 4*time.Second))
-		p.configure(func(o *environment) { o.FreeSpace = lowSpace })
+		c.limitSpace(p, lowSpace)
 		return nil
 	})
 	if err != nil {
