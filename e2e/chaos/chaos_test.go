@@ -30,6 +30,7 @@ func TestChaos(t *testing.T) {
 	p.Seed, p.Dir, p.Faults = seed, dir, processFaults(t.Output())
 	// The progress timeout is generous, because the machine may be busy.
 	p.Duration, p.Progress = 6*time.Second, 30*time.Second
+	p.Liveness, p.Majority = true, p.Progress
 	// Without pauses, the clients would use all the CPU time that other tests leave.
 	p.Workload.Think = 30 * time.Millisecond
 	p.Workload.Products = smallCatalog

@@ -34,6 +34,10 @@ type platform interface {
 	mount(dir string) (*disk.Disk, error)
 	// restored is called while all nodes are down, before they start as a restored cluster.
 	restored()
+	// stalls returns the faults that block a node's storage while its network works.
+	stalls() []lastingFault
+	// catchUpTime returns how long a node may need to copy and apply a backlog over links without faults.
+	catchUpTime(backlog) time.Duration
 }
 
 // instance is one run of a node, from its start to its exit.
@@ -281,10 +285,13 @@ func (c *cluster) waitWrite(timeout time.Duration, since time.Time) error {
 }
 
 // leader returns the leader according to the first node that has one, or nil.
-func (c *cluster) leader() *member {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+func (c *cluster) leader() *member { return c.leaderAccordingTo(c.nodes, 2*time.Second) }
+
+// leaderAccordingTo returns the leader according to the first witness that names one in time, or nil.
+func (c *cluster) leaderAccordingTo(witnesses []*member, timeout time.Duration) *member {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	for _, p := range c.nodes {
+	for _, p := range witnesses {
 		view, err := p.Cluster(ctx)
 		if err != nil || view.Leader == nil {
 			continue

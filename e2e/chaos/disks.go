@@ -47,8 +47,16 @@ func processFaults(out io.Writer) []fault {
 // nodes' files durable.
 func synced(inject func(*cluster, *member, *rand.Rand) error) func(*cluster, *member, *rand.Rand) error {
 	return func(c *cluster, p *member, r *rand.Rand) error {
-		return errors.Join(inject(c, p, r), each(c.nodes, func(p *member) error { return c.disks[p.config.ID].Sync() }))
+		return errors.Join(inject(c, p, r), c.syncDisks())
 	}
+}
+
+// syncDisks makes the content of all simulated disks durable.
+func (c *cluster) syncDisks() (err error) {
+	for _, d := range c.disks {
+		err = errors.Join(err, d.Sync())
+	}
+	return err
 }
 
 // mount gives a node its disk, if the platform has disks, and returns its data directory.

@@ -323,18 +323,23 @@ func killAll(c *cluster, r *rand.Rand, whileDown func(*member) error) error {
 	return nil
 }
 
-// pick returns the faults with the given names, or all faults if names is empty.
-func pick(faults []fault, names []string) ([]fault, error) {
+// pickFaults selects the faults with the given names, one of which may be livenessName. If names is empty, it selects all
+// faults and the liveness phase.
+func (p *plan) pickFaults(all []fault, names []string) error {
 	if len(names) == 0 {
-		return faults, nil
+		p.Faults, p.Liveness = all, true
+		return nil
 	}
-	var picked []fault
 	for _, name := range names {
-		i := slices.IndexFunc(faults, func(f fault) bool { return f.name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("there is no fault %q here", name)
+		i := slices.IndexFunc(all, func(f fault) bool { return f.name == name })
+		switch {
+		case name == livenessName:
+			p.Liveness = true
+		case i < 0:
+			return fmt.Errorf("there is no fault %q here", name)
+		default:
+			p.Faults = append(p.Faults, all[i])
 		}
-		picked = append(picked, faults[i])
 	}
-	return picked, nil
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/kissvdb/kissvdb/node"
@@ -18,6 +19,8 @@ import (
 type link struct {
 	// Cut holds back all data until it is cleared. The connections stay open.
 	Cut bool
+	// Refused makes dials fail as if nobody listened, and closes each existing connection when it is next used.
+	Refused bool
 	// Delay is the maximum latency. Data is never reordered.
 	Delay time.Duration
 	// Rate is the bandwidth in bytes per second. Zero means no limit.
@@ -32,6 +35,9 @@ type link struct {
 }
 
 const lateOdds = 8
+
+// largestChunk is the most bytes that a link forwards with one delay.
+const largestChunk = 64 << 10
 
 // keepAlive is the time after which the system closes a half-open connection.
 const keepAlive = 10 * time.Second
@@ -116,6 +122,9 @@ func (l *links) dialer(pipe func() (near, far net.Conn, err error)) dialFunc {
 		if !ok {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
 		}
+		if state.Refused {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
+		}
 		if state.Duplicate {
 			l.dialIdle(ctx, network, address)
 		}
@@ -171,6 +180,10 @@ func (r *relay) copy(to, from net.Conn) {
 		if !ok || errors.Is(err, net.ErrClosed) {
 			return
 		}
+		if state.Refused {
+			r.close()
+			return
+		}
 		// If the link's Generation has changed since the connection was opened, the connection is
 		// half-open, and its data is dropped.
 		if state.Generation == r.generation {
@@ -183,7 +196,7 @@ func (r *relay) copy(to, from net.Conn) {
 			r.close()
 			return
 		}
-		if n == len(buf) && n < 64<<10 {
+		if n == len(buf) && n < largestChunk {
 			buf = make([]byte, 8*n)
 		}
 	}

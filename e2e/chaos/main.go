@@ -16,6 +16,9 @@
 //	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
 //	rush.go                           bursts of expensive requests whose callers give up
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
+//	liveness.go, majority.go          the phase that heals only a bare majority, and requires writes from it
+//	lasting.go                        the faults of that phase
+//	capacity.go, space.go             free disk space, and faults that reduce it
 //	volumes.go, twins.go              volumes that are lost or missing; two processes of one node
 //	cluster.go, member.go, node.go    the nodes; links.go is the network between them
 //	process.go, disks.go              nodes as processes, on disks that can lose data
@@ -101,10 +104,11 @@ func command(args []string, out io.Writer) error {
 		defer stop()
 		return c.run(ctx)
 	}
-	var err error
-	if p.Faults, err = pick(processFaults(out), names); err != nil {
+	p.Majority = p.Progress
+	if err := p.pickFaults(processFaults(out), names); err != nil {
 		return err
 	}
+	var err error
 	if p.Dir, err = os.MkdirTemp("", "kissvdb-chaos-"); err != nil {
 		return err
 	}
@@ -133,7 +137,7 @@ func checkMode(flags *flag.FlagSet, simulated bool) (err error) {
 // processPlan returns the default configuration of a chaos test whose nodes are real processes.
 func processPlan(out io.Writer) plan {
 	return plan{
-		Progress: 10 * time.Second, Nodes: 3, Clients: 6, Overlap: 2, Out: out,
+		Progress: 10 * time.Second, Majority: majorityTimeout, Nodes: 3, Clients: 6, Overlap: 2, Out: out,
 		Platform: processes{}, Tuning: processTuning,
 		Workload: workload{LargeValue: 30 << 10, BulkRows: 400, Coordinated: true, Products: largeCatalog},
 	}

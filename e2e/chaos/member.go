@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -15,7 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
-// member is a node of the cluster, across its restarts. Only configure and link are safe for
+// member is a node of the cluster, across its restarts. Only configure, link and reaches are safe for
 // concurrent use.
 type member struct {
 	*e2e.Client
@@ -67,6 +68,23 @@ func (p *member) link(to *member, change func(*link)) {
 		change(&l)
 		env.Links[to.config.ID] = l
 	})
+}
+
+// reaches reports whether the network lets p open connections to another member.
+func (p *member) reaches(to *member) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.environment.Links[to.config.ID]
+	return !l.Cut && !l.Refused
+}
+
+// String returns the node's id.
+func (p *member) String() string { return p.config.ID }
+
+// transient reports whether the cluster removes p when p stops answering.
+func (p *member) transient() bool {
+	_, _, permanent := p.config.membership()
+	return p.config.Tuning.Elastic && !slices.Contains(permanent, p.config.ID)
 }
 
 func (p *member) up() bool {
@@ -145,6 +163,17 @@ func (p *member) healthy(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// waitStarted waits until the node has opened its data and answers requests. It need not have reached any peer.
+func (p *member) waitStarted() error {
+	return eventually(recoveryTimeout, p.config.ID+" to start", func(ctx context.Context) error {
+		if !p.up() {
+			return p.exitError()
+		}
+		_, err := p.Do(ctx, http.MethodGet, "/livez", nil, nil)
+		return err
+	})
 }
 
 // waitClockSaved waits until the node has saved a trusted time in its CLOCK file. After that, it can safely

@@ -21,6 +21,7 @@ type report struct {
 	Gap      time.Duration // longest time without an acknowledged write
 	Progress time.Duration // longest time from the end of a fault to a write
 	Recovery time.Duration // longest time from the end of a fault until all nodes were ready
+	Majority time.Duration // longest time until a bare majority had written through each of its nodes
 	Results  []*check.Result
 }
 
@@ -66,6 +67,7 @@ func (r *report) add(other *report) {
 	r.Gap = max(r.Gap, other.Gap)
 	r.Progress = max(r.Progress, other.Progress)
 	r.Recovery = max(r.Recovery, other.Recovery)
+	r.Majority = max(r.Majority, other.Majority)
 }
 
 // faults returns the number of all faults.
@@ -86,6 +88,9 @@ func (r *report) String() string {
 	fmt.Fprintf(&b, "\nterms    %d\n"+
 		"longest  %s without a write, %s from a fault's end to a write, %s until all were ready\n",
 		r.Terms, r.Gap.Round(time.Millisecond), r.Progress.Round(time.Millisecond), r.Recovery.Round(time.Millisecond))
+	if r.Faults[livenessName] > 0 {
+		fmt.Fprintf(&b, "         %s until a bare majority wrote\n", r.Majority.Round(time.Millisecond))
+	}
 	for _, v := range r.Results {
 		fmt.Fprintln(&b, v)
 	}

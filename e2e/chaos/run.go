@@ -21,6 +21,8 @@ type plan struct {
 	Seed     uint64
 	Duration time.Duration
 	Progress time.Duration // how soon writes must resume after a fault
+	Majority time.Duration // how soon a bare majority must write, beyond the time to catch up
+	Liveness bool          // whether the run has liveness phases
 	Nodes    int
 	Clients  int
 	Faults   []fault
@@ -60,6 +62,13 @@ func (r *run) fail(err error) {
 	}
 	r.errs = append(r.errs, err)
 	fmt.Fprintf(r.Out, "%8s  FAIL  %v\n", r.history.Now().Round(time.Millisecond), err)
+}
+
+// logf adds a line to the schedule that the run prints.
+func (r *run) logf(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintf(r.Out, "%8s  %s\n", r.history.Now().Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
 func (r *run) failed() bool {
@@ -200,11 +209,30 @@ func (r *run) clients() ([]clientAPI, error) {
 	return apis, nil
 }
 
-// injectFaults injects rounds of overlapping faults until the time is over or a check fails.
+// injectFaults alternates between rounds of faults and liveness phases until the time is over or a check fails.
 func (r *run) injectFaults(stop func()) {
 	r.fail(each(r.cluster.nodes, (*member).waitClockSaved))
 	end := time.Now().Add(r.Duration)
 	for time.Now().Before(end) && !r.failed() {
+		r.injectRounds(min(time.Until(end), livenessPeriod))
+		if r.Liveness && !r.failed() {
+			r.fail(r.checkLiveness())
+		}
+	}
+	stop()
+	r.stopped = r.history.Now()
+	if !r.failed() {
+		r.fail(r.cluster.waitReady())
+	}
+	if !r.failed() && r.report.Faults["rush"] > 0 {
+		r.fail(each(r.cluster.nodes, (*member).checkServing))
+	}
+}
+
+// injectRounds injects rounds of overlapping faults for the duration d, or until a check fails.
+func (r *run) injectRounds(d time.Duration) {
+	end := time.Now().Add(d)
+	for len(r.Faults) > 0 && time.Now().Before(end) && !r.failed() {
 		round := r.nextRound()
 		exclusive := round[0].exclusive
 		if exclusive {
@@ -228,14 +256,6 @@ func (r *run) injectFaults(stop func()) {
 			r.fail(r.cluster.waitReady())
 			r.report.Recovery = max(r.report.Recovery, time.Since(healed))
 		}
-	}
-	stop()
-	r.stopped = r.history.Now()
-	if !r.failed() {
-		r.fail(r.cluster.waitReady())
-	}
-	if !r.failed() && r.report.Faults["rush"] > 0 {
-		r.fail(each(r.cluster.nodes, (*member).checkServing))
 	}
 }
 
@@ -263,9 +283,7 @@ func (r *run) inject(f fault, victim *member, staggered bool) func() {
 		if staggered {
 			time.Sleep(time.Duration(random.IntN(1+choose(random, 0, 20, 500))) * time.Millisecond)
 		}
-		r.mu.Lock()
-		fmt.Fprintf(r.Out, "%8s  %s %s\n", r.history.Now().Round(time.Millisecond), f.name, victim.config.ID)
-		r.mu.Unlock()
+		r.logf("%s %v", f.name, victim)
 		if err := f.inject(r.cluster, victim, random); err != nil {
 			r.fail(fmt.Errorf("%s %s: %w", f.name, victim.config.ID, err))
 		}

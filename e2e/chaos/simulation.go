@@ -29,7 +29,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		Snapshot: choose(r, 0, 100*ms, 4*time.Second),
 	}, violated)
 	p := plan{
-		Seed: seed, Duration: seedDuration, Progress: 30 * time.Second, Platform: s,
+		Seed: seed, Duration: seedDuration, Progress: 30 * time.Second, Majority: majorityTimeout, Platform: s,
 		Clients: choose(r, 2, 4, 6), Overlap: choose(r, 2, 3, 4),
 		Tuning: tuning{
 			Heartbeat:        choose(r, 300*ms, 500*ms, time.Second, 2*time.Second),
@@ -61,8 +61,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 256<<10
 	}
 	s.spread(&p, rand.New(rand.NewPCG(seed, 2<<32)))
-	var err error
-	if p.Faults, err = pick(all, names); err != nil {
+	if err := p.pickFaults(all, names); err != nil {
 		return p, err
 	}
 	if len(names) > 0 {

@@ -111,7 +111,7 @@ func (r *run) compareRows(ctx context.Context, ops []check.Op) error {
 // checkHistory compares what the clients saw with the stream.
 func (r *run) checkHistory(stream string) {
 	r.report.count(r.history.Ops(), r.stopped)
-	if r.report.Gap > longestFault+r.Progress+r.cluster.slowestRestore {
+	if r.report.Gap > longestFault+r.Progress+r.cluster.slowestRestore+r.report.Majority {
 		r.fail(fmt.Errorf("no write was acknowledged for %s", r.report.Gap))
 	}
 	ops, events, err := r.joined(stream)
