@@ -34,8 +34,8 @@ type platform interface {
 	mount(dir string) (*disk.Disk, error)
 	// restored is called while all nodes are down, before they start as a restored cluster.
 	restored()
-	// stalls returns the faults that block a node's storage while its network works.
-	stalls() []lastingFault
+	// stalls returns the faults that block the storage of a node of c while its network works.
+	stalls(c *cluster) []lastingFault
 	// catchUpTime returns how long a node may need to copy and apply a backlog over links without faults.
 	catchUpTime(backlog) time.Duration
 }
@@ -185,8 +185,11 @@ func (c *cluster) close(dump bool) error {
 }
 
 // others returns all nodes but p.
-func (c *cluster) others(p *member) []*member {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(other *member) bool { return other == p })
+func (c *cluster) others(p *member) []*member { return without(c.nodes, p) }
+
+// without returns a copy of nodes that lacks p.
+func without(nodes []*member, p *member) []*member {
+	return slices.DeleteFunc(slices.Clone(nodes), func(other *member) bool { return other == p })
 }
 
 // exited returns an error if a node has exited unexpectedly.
@@ -285,12 +288,14 @@ func (c *cluster) waitWrite(timeout time.Duration, since time.Time) error {
 }
 
 // leader returns the leader according to the first node that has one, or nil.
-func (c *cluster) leader() *member { return c.leaderAccordingTo(c.nodes, 2*time.Second) }
-
-// leaderAccordingTo returns the leader according to the first witness that names one in time, or nil.
-func (c *cluster) leaderAccordingTo(witnesses []*member, timeout time.Duration) *member {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func (c *cluster) leader() *member {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
+	return c.leaderAccordingTo(ctx, c.nodes)
+}
+
+// leaderAccordingTo returns the leader according to the first witness that names one, or nil.
+func (c *cluster) leaderAccordingTo(ctx context.Context, witnesses []*member) *member {
 	for _, p := range witnesses {
 		view, err := p.Cluster(ctx)
 		if err != nil || view.Leader == nil {

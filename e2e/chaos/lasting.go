@@ -3,7 +3,6 @@ package main
 import (
 	"syscall"
 
-	"github.com/kissvdb/kissvdb/e2e/disk"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
@@ -162,12 +161,12 @@ func (s *simulator) stallAt(step failpoint.Name) lastingFault {
 	return lastingFault{"stalled at " + string(step), begin}
 }
 
-func (s *simulator) stalls() []lastingFault {
+func (s *simulator) stalls(*cluster) []lastingFault {
 	return []lastingFault{s.stallAt(failpoint.BeforeAppend), s.stallAt(failpoint.BeforeApply)}
 }
 
-func (processes) stalls() []lastingFault {
-	if disk.Available() != nil {
+func (processes) stalls(c *cluster) []lastingFault {
+	if len(c.disks) == 0 {
 		return nil
 	}
 	return []lastingFault{stalled}

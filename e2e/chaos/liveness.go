@@ -25,7 +25,8 @@ type phase struct {
 	run     *run
 	cluster *cluster
 	random  *rand.Rand
-	began   time.Time
+	// began is the start of the phase, and healed is when the passing faults ended.
+	began, healed time.Time
 
 	majority, minority []*member
 	// sound holds the nodes of the majority that have no fault yet, and would keep their votes if they had one.
@@ -117,9 +118,8 @@ func (ph *phase) inflict(set *cures, f lastingFault, p *member) error {
 	if slices.Contains(ph.minority, p) {
 		peers = append(peers, ph.minority...)
 	}
-	peers = slices.DeleteFunc(peers, func(peer *member) bool { return peer == p })
 	ph.run.logf("liveness: %v is %s", p, f.name)
-	cure, err := f.begin(target{member: p, cluster: ph.cluster, peers: peers})
+	cure, err := f.begin(target{member: p, cluster: ph.cluster, peers: without(peers, p)})
 	if err != nil {
 		return err
 	}
@@ -133,8 +133,9 @@ func (ph *phase) injureAtRandom() error {
 	if err := ph.weaken(); err != nil {
 		return err
 	}
-	stalls := ph.cluster.platform.stalls()
-	permanent := append([]lastingFault{dead, dead, frozen, cutOff, mute, deaf, refusing, estranged, diskFull, wiped}, stalls...)
+	stalls := ph.cluster.platform.stalls(ph.cluster)
+	permanent := []lastingFault{dead, dead, frozen, cutOff, mute, deaf, refusing, estranged, diskFull, wiped}
+	permanent = append(permanent, stalls...)
 	for _, p := range ph.minority {
 		if err := ph.inflict(&ph.permanent, choose(ph.random, permanent...), p); err != nil {
 			return err
@@ -216,6 +217,7 @@ func (ph *phase) unmountAfterDeaths() error {
 // healMajority ends the passing faults, and waits until the processes of the majority have started.
 func (ph *phase) healMajority() error {
 	ph.run.logf("liveness: the majority is healed")
+	ph.healed = time.Now()
 	if err := ph.passing.heal(); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e"
@@ -61,7 +62,7 @@ func (p *member) replicaBytes() int {
 
 // bound returns how soon the majority must take writes.
 func (ph *phase) bound() time.Duration {
-	b := backlog{age: time.Since(ph.began)}
+	b := backlog{age: ph.healed.Sub(ph.began)}
 	for _, p := range ph.majority {
 		b.bytes = max(b.bytes, p.replicaBytes())
 	}
@@ -79,42 +80,46 @@ func (ph *phase) requireWrites() error {
 	ctx, cancel := context.WithTimeout(context.Background(), bound)
 	defer cancel()
 	errs := make([]error, len(ph.majority))
-	waits := make([]time.Duration, len(ph.majority))
+	var written atomic.Int64
 	var writers sync.WaitGroup
 	for i, p := range ph.majority {
-		writers.Go(func() {
-			err := ph.awaitWrite(ctx, p)
-			switch {
-			case err == nil:
-				waits[i] = time.Since(began)
-			case ph.aloneMissesLeader(p):
-				ph.run.logf("liveness: %v alone cannot reach the leader", p)
-			default:
-				_, health := p.Ready(context.Background())
-				errs[i] = fmt.Errorf("%v: %w; its health: %s", p, err, health)
+		attempt := func(ctx context.Context) error {
+			othersWrote := int(written.Load()) == len(ph.majority)-1
+			if othersWrote && ph.aloneMissesLeader(ctx, p) {
+				ph.run.logf("liveness: %v alone cannot reach the leader, and need not write", p)
+				return nil
 			}
+			return ph.probe(ctx, p)
+		}
+		writers.Go(func() {
+			if err := untilSuccess(ctx, attempt); err != nil {
+				_, health := p.Ready(context.Background())
+				errs[i] = fmt.Errorf("%v: %w; its health:\n%s", p, err, health)
+				return
+			}
+			written.Add(1)
 		})
 	}
 	writers.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("waited %s for a bare majority to write:\n%w", bound, err)
 	}
-	took := slices.Max(waits)
+	took := time.Since(began)
 	ph.run.logf("liveness: the majority wrote after %s, and %s were allowed", took.Round(time.Millisecond), bound)
 	ph.run.report.Majority = max(ph.run.report.Majority, took)
 	return nil
 }
 
-// awaitWrite waits until p acknowledges a write, or until ctx ends. The attempts overlap, because
-// an attempt that was forwarded to a failed leader may hang while a new attempt would succeed.
-func (ph *phase) awaitWrite(ctx context.Context, p *member) error {
+// untilSuccess calls try once per probePeriod until a call succeeds. If ctx ends first, it returns the last error. The
+// calls overlap, because a write that was forwarded to a failed leader may hang while a new write would succeed.
+func untilSuccess(ctx context.Context, try func(context.Context) error) error {
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan error)
 	attempt := func() {
-		err := ph.probe(ctx, p)
+		err := try(ctx)
 		select {
 		case results <- err:
 		case <-ctx.Done():
@@ -161,14 +166,15 @@ func (ph *phase) write(ctx context.Context, w *worker, change check.Write) error
 	return err
 }
 
-// aloneMissesLeader reports whether p is the only node of the majority that cannot reach the leader, in which case it may
-// refuse writes. The writes through the other nodes show that this leader works.
-func (ph *phase) aloneMissesLeader(p *member) bool {
-	others := slices.DeleteFunc(slices.Clone(ph.majority), func(other *member) bool { return other == p })
-	leader := ph.cluster.leaderAccordingTo(others, requestTimeout)
-	if leader == nil {
-		return false
+// aloneMissesLeader reports whether p is the only node of the majority that the network keeps from reaching the leader.
+// If that leader works, p may refuse writes.
+func (ph *phase) aloneMissesLeader(ctx context.Context, p *member) bool {
+	others := without(ph.majority, p)
+	for _, suspect := range ph.minority {
+		misses := func(follower *member) bool { return !follower.reaches(suspect) }
+		if misses(p) && !slices.ContainsFunc(others, misses) && ph.cluster.leaderAccordingTo(ctx, others) == suspect {
+			return true
+		}
 	}
-	misses := func(follower *member) bool { return !follower.reaches(leader) }
-	return misses(p) && !slices.ContainsFunc(others, misses)
+	return false
 }
