@@ -19,6 +19,7 @@ const (
 	serial  = "FAIL  SQL transactions are serializable"
 	ended   = "has exited unexpectedly"
 	stuck   = "for writes to resume"
+	blocked = "for a bare majority to write"
 )
 
 // mutations lists all bugs that this command can inject.

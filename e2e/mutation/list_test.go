@@ -45,17 +45,25 @@ func TestMutationsCompile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	importPath := func(m mutation) string { return path.Join(cmp.Or(m.module, module), path.Dir(m.file)) }
+	type namedChange struct {
+		change
+		name, importPath string
+	}
+	var changes []namedChange
 	var paths []string
 	for _, m := range mutations {
-		paths = append(paths, importPath(m))
+		for _, c := range m.changes() {
+			importPath := path.Join(cmp.Or(m.module, module), path.Dir(c.file))
+			changes = append(changes, namedChange{c, m.name, importPath})
+			paths = append(paths, importPath)
+		}
 	}
 	packages, files := listPackages(t, root, paths), token.NewFileSet()
 	config := types.Config{Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(packages[path].Export)
 	})}
-	for _, m := range mutations {
-		p := packages[importPath(m)]
+	for _, m := range changes {
+		p := packages[m.importPath]
 		text, err := m.edit(p.Module.Dir)
 		if err != nil {
 			// TestMutationsFit reports this error.

@@ -35,6 +35,14 @@ var consensusMutations = []mutation{
 		by:     test("replication", "TestOlderSnapshot"), says: "the snapshot is of entry",
 	},
 	{
+		name:   "deaf-leader",
+		breaks: "a majority writes although the leader accepts no connections",
+		file:   "replication/replica.go",
+		old:    "r.tasks.Go(r.handover.WatchCallers)\n",
+		new:    "\n",
+		by:     simulation, says: blocked,
+	},
+	{
 		name:   "unsynced-tail",
 		breaks: "what a node finds in its log at a start is on its disk",
 		file:   "replication/storage/unsynced.go",

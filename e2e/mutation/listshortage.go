@@ -59,6 +59,35 @@ var shortageMutations = []mutation{
 		by:     test("replication", "TestLeaderThatGetsStuckHandsOver"), says: "on n2",
 	},
 	{
+		// The follower waits for its reserve although the snapshot fits, and answers no messages meanwhile. Its cleaner
+		// in turn waits for an entry that cannot commit without this follower.
+		name:   "install-waits",
+		breaks: "a majority writes although one of its nodes needs a snapshot and is short of space",
+		file:   "replication/consensus/install.go",
+		old:    "if err := t.makeRoom(req); err != nil {",
+		new: `prepared := make(chan struct{})
+			select {
+			case t.installs <- prepared:
+			case <-t.ctx.Done():
+			}
+			err := t.makeRoom(req)
+			close(prepared)
+			if err != nil {`,
+		also: []change{
+			{
+				file: "node/reserve/catchup.go",
+				old:  "err := r.makeRoomForSnapshot(",
+				new:  "_ = r.cfg.Disk.MakeRoom(ctx, bytes, installPatience)\nerr := r.makeRoomForSnapshot(",
+			},
+			{
+				file: "node/reserve/cleanup.go",
+				old:  "status.AppliedIndex >= status.CommitIndex",
+				new:  "status.AppliedIndex >= 0",
+			},
+		},
+		by: simulation, says: blocked,
+	},
+	{
 		name:   "no-memory-limit",
 		breaks: "no member's memory is filled",
 		file:   "node/host/memory.go",

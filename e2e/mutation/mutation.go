@@ -22,7 +22,15 @@ type mutation struct {
 	new    string // the replacement text
 	by     check  // the check that must fail
 	says   string // part of the expected output; alternatives are separated by |
+	// also holds changes to further files of this module, for a bug that several safeguards prevent.
+	also []change
 }
+
+// A change replaces a text that occurs exactly once in a file.
+type change struct{ file, old, new string }
+
+// changes returns all changes of m. Each is in a different file.
+func (m *mutation) changes() []change { return append([]change{{m.file, m.old, m.new}}, m.also...) }
 
 // run runs the check with the mutation, and returns the line of output that matches m.says and
 // the duration. It is an error if the check passes or fails for another reason.
@@ -57,13 +65,21 @@ func (m *mutation) apply(ctx context.Context, root, dir string) (flag string, er
 	if m.module != "" {
 		return m.applyToModule(ctx, root, dir)
 	}
-	text, err := m.edit(root)
-	if err != nil {
-		return "", err
+	replace := map[string]string{}
+	for i, c := range m.changes() {
+		text, err := c.edit(root)
+		if err != nil {
+			return "", err
+		}
+		edited := filepath.Join(dir, fmt.Sprintf("edited%d.go", i))
+		if err := os.WriteFile(edited, text, 0o600); err != nil {
+			return "", err
+		}
+		replace[filepath.Join(root, c.file)] = edited
 	}
-	edited, overlay := filepath.Join(dir, "edited.go"), filepath.Join(dir, "overlay.json")
-	list, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(root, m.file): edited}})
-	return "-overlay=" + overlay, errors.Join(err, os.WriteFile(edited, text, 0o600), os.WriteFile(overlay, list, 0o600))
+	overlay := filepath.Join(dir, "overlay.json")
+	list, err := json.Marshal(map[string]any{"Replace": replace})
+	return "-overlay=" + overlay, errors.Join(err, os.WriteFile(overlay, list, 0o600))
 }
 
 // applyToModule mutates a copy of a dependency, because -overlay cannot replace files in the
@@ -73,7 +89,7 @@ func (m *mutation) applyToModule(ctx context.Context, root, dir string) (flag st
 	if err != nil {
 		return "", err
 	}
-	text, err := m.edit(source)
+	text, err := change{m.file, m.old, m.new}.edit(source)
 	if err != nil {
 		return "", err
 	}
@@ -90,16 +106,16 @@ func (m *mutation) applyToModule(ctx context.Context, root, dir string) (flag st
 	return "-modfile=" + mod, err
 }
 
-// edit returns the mutated content of m.file, which is relative to root.
-func (m *mutation) edit(root string) ([]byte, error) {
-	text, err := os.ReadFile(filepath.Join(root, m.file))
+// edit returns the mutated content of c.file, which is relative to root.
+func (c change) edit(root string) ([]byte, error) {
+	text, err := os.ReadFile(filepath.Join(root, c.file))
 	if err != nil {
 		return nil, err
 	}
-	if n := strings.Count(string(text), m.old); n != 1 {
-		return nil, fmt.Errorf("%s contains this text %d times, want once:\n%s", m.file, n, m.old)
+	if n := strings.Count(string(text), c.old); n != 1 {
+		return nil, fmt.Errorf("%s contains this text %d times, want once:\n%s", c.file, n, c.old)
 	}
-	return []byte(strings.Replace(string(text), m.old, m.new, 1)), nil
+	return []byte(strings.Replace(string(text), c.old, c.new, 1)), nil
 }
 
 func copyFile(to, from string) error {
