@@ -183,7 +183,7 @@ func (ph *phase) leaveBehind(p *member) error {
 	if err := ph.inflict(&ph.passing, dead, p); err != nil {
 		return err
 	}
-	if ph.oneIn(2) {
+	if !ph.oneIn(4) {
 		const writes, smallLog = 8, 1 << 20
 		bytes := int(min(ph.cluster.tuning.LogBytes, smallLog))
 		for range writes {
