@@ -200,6 +200,38 @@ func TestLeaderFailsDuringCopy(t *testing.T) {
 	}
 }
 
+// TestNeededVoterCopiesOnce lets the leader take a snapshot after it has lost its lease during a long copy. It must
+// keep the entries that follow the copy for its next term.
+func TestNeededVoterCopiesOnce(t *testing.T) {
+	tune := func(cfg *Config) {
+		slowLinks(2, 0)(cfg)
+		cfg.Retention.TrailingLogs = 1
+	}
+	simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
+		c.outrun(2 << 20)
+		c.writeEntries("n1", 5)
+		var copies atomic.Int32
+		n3 := c.start("n3", func(cfg *Config) {
+			cfg.Failpoint = func(p failpoint.Point) error {
+				if p.Name == failpoint.AfterRestore {
+					copies.Add(1)
+				}
+				return nil
+			}
+		})
+		testenv.Eventually(t, "the copy begins", n3.Installing)
+		n1 := c.nodes["n1"]
+		term := n1.Status().Term
+		c.crash("n2")
+		testenv.Eventually(t, "n1 stands again", func() bool { return n1.Status().Term > term })
+		must(t, n1.Snapshots.Take(t.Context()))
+		c.writeEntries("n3", 1)
+		if n := copies.Load(); n != 1 {
+			t.Errorf("n3 has copied %d snapshots", n)
+		}
+	})
+}
+
 // TestSurrenderPrecedesDiscard checks that a voter may discard its data only while it has no vote.
 func TestSurrenderPrecedesDiscard(t *testing.T) {
 	simulateBrakes(t, nil, func(t *testing.T, c *testCluster, _ *brakes) {

@@ -13,8 +13,8 @@ import (
 
 // Raft doubles its pause after each failed call to a member, to more than ten seconds, and only a success resets it.
 // A majority that needs the member would wait that long. So a call to a member that is down waits here instead of
-// failing. For a member that keeps refusing for lack of room, the transport pauses for refusalPause itself, and gives
-// raft a success that commits nothing:
+// failing. If a member keeps refusing entries for lack of room, or its snapshots keep failing, the transport pauses for
+// refusalPause itself, and gives raft a success that commits nothing:
 //
 //   - Refused entries are followed by a message without entries.
 //   - A refused snapshot is reported as installed. All of its entries are committed already, so it does not matter

@@ -39,13 +39,17 @@ type follower struct {
 	ahead  *sentAhead
 	window peer.Window
 
-	// needs is the first log index that must be kept so that the member can catch up after receiving a
-	// snapshot. Zero means that no entries are kept for it.
-	needs      uint64
-	installing bool
-	sending    bool      // whether entries are in flight and the previous message was answered
-	seen       time.Time // the time of the member's last answer
-	logLimit   uint64    // the log size in bytes above which entries are no longer kept for the member
+	sending bool // whether entries are in flight and the previous message was answered
+	*retention
+}
+
+// retention says which entries are kept so that a member can catch up after receiving a snapshot. It outlasts the
+// term, because a leader that needs the member for a majority loses its lease during the copy, and is elected again.
+type retention struct {
+	needs    uint64    // the first log index to keep, or 0 if no entries are kept
+	installs int       // the number of snapshots that are being sent
+	seen     time.Time // the time of the member's last answer
+	logLimit uint64    // the log size in bytes above which entries are no longer kept for the member
 }
 
 // catchUpTimeout is how long the leader keeps log entries for a member that has installed a snapshot but has
@@ -56,10 +60,15 @@ const catchUpTimeout = 10 * time.Second
 // must hold mu.
 func (f *followers) of(id raft.ServerID, term uint64) *follower {
 	m := f.known[id]
-	if m == nil || m.term != term {
-		m = &follower{term: term, unreachable: m != nil && m.unreachable}
-		f.known[id] = m
+	switch {
+	case m == nil:
+		m = &follower{term: term, retention: &retention{}}
+	case m.term != term:
+		m = &follower{term: term, retention: m.retention, unreachable: m.unreachable}
+	default:
+		return m
 	}
+	f.known[id] = m
 	return m
 }
 
@@ -152,12 +161,14 @@ func (f *followers) beginInstall(id raft.ServerID, term, index uint64) (end func
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.of(id, term)
-	m.needs, m.installing, m.logLimit = index, true, 0
+	m.needs, m.logLimit = index, 0
+	m.installs++
 	return func(done bool) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		m.installing, m.seen = false, time.Now()
-		if !done {
+		m.installs--
+		m.seen = time.Now()
+		if !done && m.installs == 0 {
 			m.needs = 0
 		}
 	}
@@ -166,15 +177,15 @@ func (f *followers) beginInstall(id raft.ServerID, term, index uint64) (end func
 // needed returns the first log index that members still need to catch up after a snapshot, or math.MaxUint64 if
 // they need none. bytes is the current size of the log and limit its configured maximum. No entries are kept for a
 // member that has stopped answering, or that lags so far that the log outgrows follower.logLimit.
-func (f *followers) needed(term, bytes, limit uint64) uint64 {
+func (f *followers) needed(bytes, limit uint64) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	first := uint64(math.MaxUint64)
 	for _, m := range f.known {
-		if m.needs == 0 || m.term != term {
+		if m.needs == 0 {
 			continue
 		}
-		if !m.installing {
+		if m.installs == 0 {
 			if m.logLimit == 0 {
 				m.logLimit = 2 * max(bytes, limit)
 			}

@@ -220,7 +220,7 @@ func (r *Raft) LastEntry() session.Position {
 // FirstNeeded returns the first log index that a follower needs to catch up after receiving a snapshot.
 // Entries from this index on must be kept even if the log exceeds Config.LogBytes or Config.TrailingLogs.
 func (r *Raft) FirstNeeded() uint64 {
-	return r.transport.followers.needed(r.CurrentTerm(), r.cfg.Storage.LogBytes(), r.cfg.LogBytes)
+	return r.transport.followers.needed(r.cfg.Storage.LogBytes(), r.cfg.LogBytes)
 }
 
 // DeleteRange implements raft.LogStore. After each snapshot, raft compacts the log to Config.TrailingLogs entries

@@ -110,7 +110,7 @@ func TestLogIsKeptUntilTheLastEntry(t *testing.T) {
 		if err := from.AppendEntries("n2", raft.ServerAddress(to.port.Address()), next, &raft.AppendEntriesResponse{}); err != nil {
 			t.Fatal(err)
 		}
-		if got := from.followers.needed(term, 2*limit, limit); got != want {
+		if got := from.followers.needed(2*limit, limit); got != want {
 			t.Errorf("the member has entry %d: the log is kept from %d, want %d", has+1, got, want)
 		}
 	}
