@@ -34,6 +34,8 @@ func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
 
 func sqlVolumeOf(p *Process) string { return p.Dir + "-sql" }
 
+func sqlCopyOf(p *Process) string { return filepath.Join(p.Dir, "sqlcopy") }
+
 // fillSQLVolume creates a file that takes all free space on the SQL volume of p, which must be below 100 MiB.
 func fillSQLVolume(p *Process) (file string) {
 	file = filepath.Join(sqlVolumeOf(p), "other")
@@ -139,12 +141,12 @@ func TestDiskOfSQLWithoutCopy(t *testing.T) {
 	const digest = "SELECT count(*), sum(id * unicode(hex(substr(b, 1, 1)))) FROM rows"
 	want := p.query(t, digest, 0)
 	c.kill(p)
-	if err := os.RemoveAll(filepath.Join(p.Dir, "sqlcopy")); err != nil {
+	if err := os.RemoveAll(sqlCopyOf(p)); err != nil {
 		t.Fatal(err)
 	}
 	before := p.diskUsed()
 	c.start()
-	if copied, _ := os.ReadDir(filepath.Join(p.Dir, "sqlcopy")); len(copied) < 5 || p.diskUsed() > before+20 {
+	if copied, _ := os.ReadDir(sqlCopyOf(p)); len(copied) < 5 || p.diskUsed() > before+20 {
 		t.Errorf("the copy has %d files, and the disk use went from %d to %d MiB", len(copied), before, p.diskUsed())
 	}
 	// The next snapshot must also have the rows that the previous one lacked.
@@ -200,5 +202,9 @@ func TestDiskOfSQLIsShared(t *testing.T) {
 		SELECT sum(length(b)) FROM pairs`
 	if c.send(bulkPost("/v1/sql/query", map[string]any{"sql": query})) == nil {
 		t.Error("a query with 128 MiB of temporary data has used the reserve of the data directory")
+	}
+	c.backUp(p, nil)
+	if _, err := os.Stat(sqlCopyOf(p)); err == nil {
+		t.Error("the node takes the mount for a disk with free space of its own")
 	}
 }

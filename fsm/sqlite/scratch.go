@@ -103,7 +103,7 @@ func (s *scratch) reserve(bytes int64) error {
 }
 
 // checkRoom returns an error unless the next writes fit. Queries may use the reserve of the database's own volume. They
-// must still leave the reserve of the data directory, because bind mounts and subvolumes share their free space.
+// must still leave the reserve of the data directory, because subvolumes may share their free space.
 func (s *scratch) checkRoom() error {
 	if s.used > s.checked {
 		if err := s.disk.space.Check(spaceStep, false); err != nil {

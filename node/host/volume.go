@@ -12,8 +12,7 @@ import (
 // FindSQLVolume finds out whether the SQL database at path is on another file system than the data directory. It must
 // be called after the data directory is locked, and before d is used concurrently.
 //
-// The criterion is whether a hard link can connect the two, which snapshots depend on. Device numbers would not reveal
-// bind mounts and project quotas.
+// That is the case if no hard link can connect the two, unless they are two mounts of the same space.
 func (d *Disk) FindSQLVolume(path string) error {
 	dir, link := filepath.Dir(path), path+".link"
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -24,10 +23,19 @@ func (d *Disk) FindSQLVolume(path string) error {
 	if err == nil {
 		return os.Remove(link)
 	}
-	if errors.Is(err, syscall.EXDEV) {
+	if errors.Is(err, syscall.EXDEV) && !sharesSpace(d.dir, dir) {
 		d.sqlDir = dir
 	}
 	return nil
+}
+
+// sharesSpace reports whether two directories are on the same device, and have no project quotas of different sizes.
+func sharesSpace(a, b string) bool {
+	var statA, statB syscall.Stat_t
+	_, totalA, errA := diskSpace(a)
+	_, totalB, errB := diskSpace(b)
+	err := errors.Join(errA, errB, syscall.Stat(a, &statA), syscall.Stat(b, &statB))
+	return err == nil && statA.Dev == statB.Dev && totalA == totalB
 }
 
 // SQLVolume returns a function that measures the file system of the SQL database, or nil if that is the file system of
