@@ -34,7 +34,7 @@ func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
 
 func sqlVolumeOf(p *Process) string { return p.Dir + "-sql" }
 
-func sqlCopyOf(p *Process) string { return filepath.Join(p.Dir, "sqlcopy") }
+func sqlCopyOf(p *Process) string { return filepath.Join(p.Dir, "raft/snapshots/sqlcopy.tmp") }
 
 // fillSQLVolume creates a file that takes all free space on the SQL volume of p, which must be below 100 MiB.
 func fillSQLVolume(p *Process) (file string) {
@@ -206,5 +206,19 @@ func TestDiskOfSQLIsShared(t *testing.T) {
 	c.backUp(p, nil)
 	if _, err := os.Stat(sqlCopyOf(p)); err == nil {
 		t.Error("the node takes the mount for a disk with free space of its own")
+	}
+}
+
+// TestDiskOfSQLRollsBack checks that release 0.6.0 frees the copy that it does not use. It also needs -release.
+func TestDiskOfSQLRollsBack(t *testing.T) {
+	c, rows := newSQLVolumeCluster(t, 128), bulkRows("rows")
+	p, before := c.nodes[0], buildCommit(t, "fb9f638")
+	for i, next := range []tree{before, {bin: buildDir()}, before} {
+		c.load(rows, 8*(i+1))
+		c.checkBackup()
+		c.replace(p, next)
+		if _, err := os.Stat(sqlCopyOf(p)); (err == nil) == (next == before) {
+			t.Errorf("the copy after change %d of the version: %v", i+1, err)
+		}
 	}
 }

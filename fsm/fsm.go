@@ -190,7 +190,6 @@ func Open(cfg Config) (*FSM, error) {
 	cfg.SQL.Space, cfg.Vectors.Space = cfg.Space, cfg.Space
 	if cfg.Dir != "" {
 		cfg.SQL.Path = SQLPath(cfg.Dir, cfg.SQL)
-		cfg.SQL.CopyDir = filepath.Join(cfg.Dir, "sqlcopy")
 	}
 	events, err := event.Open(cfg.Events)
 	if err != nil {

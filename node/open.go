@@ -176,7 +176,7 @@ func (b *builder) storeConfig() fsm.Config {
 		Failpoint:        b.cfg.ApplyFailpoint,
 		Logger:           b.cfg.Logger.With("component", "fsm", "node", b.cfg.ID),
 	}
-	c.SQL.Volume = b.disk.SQLVolume()
+	c.SQL.Volume, c.SQL.CopyDir = b.disk.SQLVolume(), b.disk.SQLCopyDir()
 	c.Events.Damaged = b.damaged.Report
 	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.Notify, b.compactor.graphSaved.Notify
 	c.Vectors.Resident = cmp.Or(c.Vectors.Resident, b.memory.ForVectorsAtStart())

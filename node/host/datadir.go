@@ -21,7 +21,7 @@ const (
 )
 
 // StoreDirs returns the subdirectories of a data directory that hold the log and the store.
-func StoreDirs() []string { return []string{"raft", "state", "events", "vectors", "sqlite", "sqlcopy"} }
+func StoreDirs() []string { return []string{"raft", "state", "events", "vectors", "sqlite"} }
 
 // DataDir is a data directory that is locked by this process.
 type DataDir struct {

@@ -37,7 +37,7 @@ func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 	database, wal := []string{sqlPath, sqlPath + ".snapshot"}, []string{sqlPath + "-wal"}
 	sqlName := "the SQL database and its copy"
 	if d.sqlDir != "" {
-		database, wal = []string{in("sqlcopy")}, nil
+		database, wal = []string{d.SQLCopyDir()}, nil
 		sqlName = "the copy of the SQL database"
 	}
 	// A file with several hard links is counted only in the first part that contains it.

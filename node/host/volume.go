@@ -49,3 +49,12 @@ func (d *Disk) SQLVolume() func() space.Volume {
 		return space.Volume{Free: int64(free), Total: int64(total)}
 	}
 }
+
+// SQLCopyDir returns the directory for the copy of an SQL database that is on another file system, or "" for an
+// in-memory node. Version 0.6 takes this directory for an unfinished snapshot, and so frees its space after a rollback.
+func (d *Disk) SQLCopyDir() string {
+	if d.dir == "" {
+		return ""
+	}
+	return filepath.Join(d.dir, "raft", "snapshots", "sqlcopy.tmp")
+}

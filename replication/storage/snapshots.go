@@ -80,7 +80,9 @@ func newSnapshots(dir string, retain int, free func(dir string) (uint64, error),
 		return nil, err
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), snapshotTmp) {
+		// Other names may belong to the state machine.
+		id, unfinished := strings.CutSuffix(e.Name(), snapshotTmp)
+		if _, ok := parseSnapshotName(id); ok && unfinished {
 			log.Info("removing an unfinished snapshot", "name", e.Name())
 			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
