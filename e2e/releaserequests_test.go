@@ -13,7 +13,11 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/fsm/record"
 )
+
+// releaseFormat is the newest record format of the last release.
+const releaseFormat = 13
 
 // An exchange pairs a request that the last release accepts with a part of the expected response. Two
 // placeholders are available. NAME becomes a name that is unique to each call of mixedCluster.round. TX
@@ -147,10 +151,12 @@ func requestsDuringUpdate(t *testing.T, from, to tree) {
 	c.fill(t)
 	c.exchange(t, exchange{request: fmt.Sprintf(`POST /v1/sql/exec {"sql":%q}`, createDrafted)})
 	for i, p := range c.nodes {
-		next, last := c.nodes[(i+1)%len(c.nodes)], i == len(c.nodes)-1
+		next := c.nodes[(i+1)%len(c.nodes)]
+		// Without a newer record format, even the last node can be rolled back.
+		final := i == len(c.nodes)-1 && record.Format > releaseFormat
 		tx := c.beginDrafted(t, next)
 		c.replace(p, to)
-		if last {
+		if final {
 			c.awaitFormat(t, p, from)
 		}
 		tx.moveTo(t, p)
@@ -163,7 +169,7 @@ func requestsDuringUpdate(t *testing.T, from, to tree) {
 			c.command(t, from, c.nodes[len(c.nodes)-1], "verify")
 			c.command(t, to, p, "verify")
 		}
-		if !last {
+		if !final {
 			c.rollBack(t, p, from)
 			c.exchange(t, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`})
 			c.exchange(t, exchange{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO drafted DEFAULT VALUES"}`})

@@ -29,7 +29,7 @@ func (s *Store) CopiedBytes() int64 { return s.copy.Used() }
 
 // LargestBytes returns the size of the database or of its copy in the latest snapshot, whichever is larger. Another
 // node needs room for both in turn. It is safe for concurrent use.
-func (s *Store) LargestBytes() int64 { return max(s.UsedBytes(), s.copy.Used()) }
+func (s *Store) LargestBytes() int64 { return max(s.UsedBytes(), s.CopiedBytes()) }
 
 // WALBytes returns the size of the WAL's file. It is safe for concurrent use.
 func (s *Store) WALBytes() int64 { return sizeOnDisk(s.location.path + "-wal") }
