@@ -60,8 +60,9 @@ var floorPlan = map[string][]string{
 	"e2e/benchmarks":  {},
 	"e2e/chaos": {
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet",
-		"fsm", "fsm/event", "internal/ports", "internal/task", "internal/testenv", "node", "node/archive", "node/integrity",
-		"node/offline", "replication/failpoint", "replication/identity", "replication/peer", "replication/replay",
+		"fsm", "fsm/event", "internal/ports", "internal/space", "internal/task", "internal/testenv", "node", "node/archive",
+		"node/integrity", "node/offline", "replication/failpoint", "replication/identity", "replication/peer",
+		"replication/replay",
 	},
 	"e2e/check":          {},
 	"e2e/clients":        {},
@@ -230,8 +231,8 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
 		"api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
-		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/fault", "internal/task", "node/integrity",
-		"node/offline",
+		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/durable", "internal/fault", "internal/task",
+		"node/integrity", "node/offline",
 		"replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e"},
