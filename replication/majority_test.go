@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/space"
@@ -84,7 +85,6 @@ func TestDeafLeaderHandsOver(t *testing.T) {
 		t.Run(roundTrip.String(), func(t *testing.T) {
 			var deaf atomic.Pointer[string] // the address at which connection attempts are lost
 			tune := func(cfg *Config) {
-				slowLinks(1000, roundTrip)(cfg)
 				dial := cfg.Network.Dial
 				cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 					if lost := deaf.Load(); lost != nil && *lost == address {
@@ -93,6 +93,7 @@ func TestDeafLeaderHandsOver(t *testing.T) {
 					}
 					return dial(ctx, network, address)
 				}
+				slowLinks(1000, roundTrip)(cfg) // In this order, attempts that are already under way are lost too.
 			}
 			simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
 				n1 := c.nodes["n1"]
@@ -103,6 +104,7 @@ func TestDeafLeaderHandsOver(t *testing.T) {
 					}
 				}()
 				deaf.Store(&n1.addr)
+				synctest.Wait() // Let the port accept the connections that have already arrived.
 				n1.port.DisconnectCallers()
 				c.expectWrites("n2", "n3")
 				term := c.nodes["n2"].Status().Term
