@@ -95,7 +95,8 @@ func runClientTests(t *testing.T, clients, nodes tree) {
 	const join = `cp -r "$1"/{go.mod,go.sum,api,docs,e2e,fsm,internal,node,replication} "$2"
 		rm -r "$2"/{api/client,e2e/clients,e2e/sqldriver}
 		cp -r "$0/api/client" "$2/api"
-		cp -r "$0"/e2e/{clients,sqldriver} "$2/e2e"`
+		cp -r "$0"/e2e/{clients,sqldriver} "$2/e2e"
+		cp testdata/awaitleader_test.go "$2/e2e/clients"`
 	joined := t.TempDir()
 	output(t, exec.Command("bash", "-e", "-c", join, clients.source, nodes.source, joined))
 	output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./e2e/clients", "./e2e/sqldriver"))

@@ -357,6 +357,11 @@ func TestReplacedCluster(t *testing.T) {
 
 func TestCloseLeaksNoGoroutines(t *testing.T) {
 	s := newFakeNode(t, "n1", nil, ok)
+	// The shared node starts goroutines when it becomes the leader, which it has done once it takes a write.
+	first := open(t, client.Config{}, url)
+	_, err := first.Put(testContext(t), "leak", 0)
+	must(t, err)
+	first.Close()
 	before := runtime.NumGoroutine()
 	for range 10 {
 		c, err := client.Open(client.Config{Endpoints: []string{s.URL}})
