@@ -56,6 +56,8 @@ linters:
         - pattern: ^slog\.(Debug|Info|Warn|Error|Default).*$
           pkg: ^log/slog$
           msg: use the slog.Logger that was passed in
+        - pattern: ^(runtime\.(GOMAXPROCS|NumCPU)|debug\.SetMemoryLimit)$
+          msg: ask internal/resources
     staticcheck:
       checks: ["all", "-ST1000", "-ST1003", "-ST1020", "-ST1021", "-ST1022", "-QF*"] # revive checks comments
     revive:
@@ -78,6 +80,9 @@ linters:
     rules:
       - path: (_test\.go|^e2e/)
         linters: [bodyclose, errcheck, errorlint, funlen, usestdlibvars]
+      - path: (_test\.go|^e2e/|^internal/(resources|testenv)/|^cmd/kissvdb/tuning/)
+        linters: [forbidigo]
+        text: ask internal/resources
 
 formatters:
   enable: [gofmt]

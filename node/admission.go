@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/admission"
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 // Expensive writes wait before the log, where they can still be dropped. A node lets only so many of them into the
@@ -46,7 +46,7 @@ type gates struct {
 // newGates returns empty queues. batchBytes is replication.Replica.BatchBytes.
 func newGates(batchBytes func() int) *gates {
 	// Leave one of the scheduler's processors to the log and to cheap requests.
-	slots := max(runtime.GOMAXPROCS(0)-1, 2)
+	slots := max(resources.Processors()-1, 2)
 	return &gates{
 		reads:  admission.NewCores("their turn to search the data", slots),
 		sql:    newWriteGate("their turn to write to the SQL database", sqlWindow, batchBytes),

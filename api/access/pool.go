@@ -2,9 +2,10 @@ package access
 
 import (
 	"context"
-	"runtime"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 // Pool identifies a kind of work whose concurrency is limited for each bearer of a token. A "turn" is one
@@ -55,10 +56,14 @@ func (p Pool) size() int64 {
 		return 2
 	case Queries, Patches:
 		return 8
+	case QuickFilters, CatchUps, allCatchUps:
+		// These turns are short, and ordinary streams depend on them. On a small node they may use every core, as
+		// long as the scheduler has processors left for requests.
+		return int64(max(resources.Processors()/2, 1))
 	}
 	// Work in the remaining pools is CPU-bound. Limit each token holder to half of the cores, so that it
 	// cannot occupy all of them.
-	return int64(max(runtime.GOMAXPROCS(0)/2, 1))
+	return int64(max(resources.Cores()/2, 1))
 }
 
 type poolID struct {

@@ -9,12 +9,12 @@
 package budget
 
 import (
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/admission"
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
@@ -71,7 +71,7 @@ func New(size int64, stall time.Duration) *Budget {
 func (b *Budget) resize() {
 	size := b.fixedSize
 	if size <= 0 {
-		size = min(debug.SetMemoryLimit(-1)/limitShare, maxSize)
+		size = min(resources.HeapLimit()/limitShare, maxSize)
 	}
 	b.capacity.Store(size)
 	b.queue.SetCapacity(size - min(b.wanted, size/2))

@@ -9,10 +9,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"runtime/debug"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 // quarter of the memory.
 func streamWindow() int {
 	const smallest, largest, share = 64 << 10, 1 << 20, 64 << 10
-	return int(min(max(debug.SetMemoryLimit(-1)/share, smallest), largest))
+	return int(min(max(resources.HeapLimit()/share, smallest), largest))
 }
 
 // Config holds the settings of a Server.

@@ -14,10 +14,11 @@ package cache
 import (
 	"container/list"
 	"math"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
@@ -72,7 +73,7 @@ func (a *account) idle() time.Duration { return a.cache.now() - time.Duration(a.
 
 // New returns a Cache without a limit.
 func New() *Cache {
-	c := &Cache{start: time.Now(), builds: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	c := &Cache{start: time.Now(), builds: make(chan struct{}, resources.Processors())}
 	c.SetLimit(math.MaxInt64)
 	return c
 }

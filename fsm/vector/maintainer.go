@@ -3,13 +3,13 @@ package vector
 import (
 	"context"
 	"errors"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 // maintainer does the background work on collections: it quantizes new rows, builds graphs, vacuums, and
@@ -275,5 +275,5 @@ func (k *maintainer) workers() int {
 	if k.s.cfg.Workers > 0 {
 		return k.s.cfg.Workers
 	}
-	return min(runtime.NumCPU(), maxWorkers)
+	return min(resources.Cores(), maxWorkers)
 }

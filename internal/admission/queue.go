@@ -11,11 +11,11 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"runtime/debug"
 	"sync"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
@@ -350,7 +350,7 @@ func (q *Queue) full() bool {
 	if waiting < minWaiting || time.Since(q.oldest().arrived) < MinWait {
 		return false
 	}
-	return waiting >= min(debug.SetMemoryLimit(-1)/waitingShare/WaiterBytes, maxWaiting)
+	return waiting >= min(resources.HeapLimit()/waitingShare/WaiterBytes, maxWaiting)
 }
 
 func (w *waiter) append(l *list.List) { w.list, w.element = l, l.PushBack(w) }

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"math"
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 // Memory answers two kinds of questions from two sources. What the node may store follows from the stores' own
@@ -78,7 +79,7 @@ func NewMemory(probe func() (live, limit uint64), total func() uint64) *Memory {
 func HeapMemory() (live, limit uint64) {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(heap)
-	if l := debug.SetMemoryLimit(-1); l < math.MaxInt64 {
+	if l := resources.HeapLimit(); l < math.MaxInt64 {
 		limit = uint64(l)
 	}
 	return heap[0].Value.Uint64(), limit

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
+	"github.com/kissvdb/kissvdb/internal/resources"
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
@@ -52,7 +53,7 @@ const (
 // bytes. The short-lived allocations of requests keep reusing that memory. prepareHeap does nothing if GOGC
 // is set or if the memory limit is below minHugeLimit.
 func prepareHeap() memory.Heap {
-	if os.Getenv("GOGC") != "" || debug.SetMemoryLimit(-1) < minHugeLimit {
+	if os.Getenv("GOGC") != "" || resources.HeapLimit() < minHugeLimit {
 		return nil
 	}
 	return memory.Prepare(smallHeap)

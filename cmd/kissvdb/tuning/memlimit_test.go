@@ -1,65 +1,62 @@
 package tuning
 
 import (
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
+	"testing/fstest"
+	"testing/synctest"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
-func TestMachineMemory(t *testing.T) {
-	const machine = "MemFree: 5 kB\nMemTotal:       8388608 kB\n"
-	for name, c := range map[string]struct {
-		files map[string]string
-		want  int64
-	}{
-		"nobody says":  {nil, math.MaxInt64},
-		"machine":      {map[string]string{"proc/meminfo": machine}, 8 << 30},
-		"no limit, v2": {map[string]string{"proc/meminfo": machine, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n"}, 8 << 30},
-		"container, v2": {map[string]string{
-			"proc/meminfo": machine, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n",
-		}, 512 << 20},
-		"group above, v2": {map[string]string{
-			"proc/self/cgroup": "0::/kube/pod/a\n", "sys/fs/cgroup/kube/pod/a/memory.max": "max\n", "sys/fs/cgroup/kube/pod/memory.max": "1048576\n",
-		}, 1 << 20},
-		"high, v2": {map[string]string{
-			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n", "sys/fs/cgroup/memory.high": "268435456\n",
-		}, 256 << 20},
-		"high above, v2": {map[string]string{
-			"proc/self/cgroup": "0::/a.slice/b\n", "sys/fs/cgroup/a.slice/b/memory.high": "max\n", "sys/fs/cgroup/a.slice/memory.high": "1048576\n",
-		}, 1 << 20},
-		"container, v1": {map[string]string{
-			"proc/self/cgroup":                             "5:cpu,cpuacct:/docker/a\n4:memory:/docker/a\n0::/\n",
-			"sys/fs/cgroup/memory/memory.limit_in_bytes":   "268435456\n",
-			"sys/fs/cgroup/cpu,cpuacct/memory.limit_bytes": "1\n",
-		}, 256 << 20},
-		"hidden parent, v1": {map[string]string{
-			"proc/self/cgroup": "4:memory:/task/a\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
-			"sys/fs/cgroup/memory/memory.stat": "rss 5\nhierarchical_memory_limit 268435456\nhierarchical_memsw_limit 536870912\n",
-		}, 256 << 20},
-		"shared hierarchy, v1": {map[string]string{
-			"proc/self/cgroup": "4:cpu,memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "268435456\n",
-		}, 256 << 20},
-		"no limit, v1": {map[string]string{
-			"proc/meminfo": machine, "proc/self/cgroup": "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
-		}, 8 << 30},
-	} {
-		t.Run(name, func(t *testing.T) {
-			root := t.TempDir()
-			for file, content := range c.files {
-				path := filepath.Join(root, file)
-				if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-					t.Fatal(err)
-				}
-				if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-					t.Fatal(err)
-				}
+// TestLimitFollowsContainer resizes the container of a running process.
+func TestLimitFollowsContainer(t *testing.T) {
+	const mib = 1 << 20
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	synctest.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
 			}
-			if got := machineMemory(root); got != c.want {
-				t.Errorf("%d, want %d", got, c.want)
+		}
+		root := t.TempDir()
+		must(os.CopyFS(root, fstest.MapFS{
+			"proc/meminfo":             {Data: []byte("MemTotal: 8192000 kB\n")},
+			"proc/self/cgroup":         {Data: []byte("0::/\n")},
+			"sys/fs/cgroup/memory.max": {Data: fmt.Appendln(nil, 500*mib)},
+		}))
+		total, follow := limitMemory(root)
+		go follow(t.Context())
+		expect := func(want int64) {
+			t.Helper()
+			time.Sleep(limitsPeriod)
+			synctest.Wait()
+			if heap := resources.HeapLimit(); heap != want || total() != uint64(want) {
+				t.Fatalf("the limit is %d for the heap and %d in total, want %d", heap, total(), want)
 			}
-		})
-	}
+		}
+		expect(450 * mib)
+
+		file := filepath.Join(root, "sys/fs/cgroup/memory.max")
+		must(os.WriteFile(file, fmt.Appendln(nil, 1000*mib), 0o600))
+		expect(900 * mib)
+		must(os.WriteFile(file, []byte("max\n"), 0o600))
+		expect(7200 * mib)
+		must(os.WriteFile(file, fmt.Appendln(nil, 200*mib), 0o600))
+		expect(180 * mib)
+
+		// The limit stays while the file cannot be read.
+		must(os.Remove(file))
+		must(os.Mkdir(file, 0o700))
+		expect(180 * mib)
+	})
 }
 
 func TestHeapLimit(t *testing.T) {

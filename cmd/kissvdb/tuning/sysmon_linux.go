@@ -7,6 +7,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
@@ -40,7 +42,7 @@ func throttleSysmon() {
 			_ = os.WriteFile("/proc/"+thread.Name()+"/timerslack_ns", []byte(strconv.Itoa(int(sysmonSlack))), 0)
 		}
 	}
-	onThreads(runtime.GOMAXPROCS(0)+spareThreads, func() {
+	onThreads(resources.Processors()+spareThreads, func() {
 		_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, defaultSlack, 0)
 	})
 }

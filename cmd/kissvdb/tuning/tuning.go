@@ -2,7 +2,7 @@
 // so only package main uses it. It respects GOGC, GOMAXPROCS and GOMEMLIMIT if the user has set them.
 //
 //	gc.go            GOGC, huge pages for the heap, and returning memory to the system
-//	memlimit.go      the memory limit, from the machine and its cgroups
+//	memlimit.go      the memory limit, which follows the machine and its cgroups
 //	addresses.go     running under a limit of the address space
 //	sysmon_linux.go  fewer wakeups of the scheduler's monitor
 package tuning
@@ -11,6 +11,8 @@ import (
 	"context"
 	"os"
 	"runtime"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 // Start tunes the scheduler, the memory limit and the garbage collector, and keeps adjusting the memory
@@ -33,10 +35,10 @@ const maxBuilders = 4
 // occupy all processor slots (Ps) of Go's scheduler and make requests wait; the operating system decides
 // which threads run. The builders pause when other threads need the cores.
 func addBuilders() int {
-	procs := runtime.GOMAXPROCS(0)
-	builders := min(procs, maxBuilders)
+	cores := resources.Cores()
+	builders := min(cores, maxBuilders)
 	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(procs + builders)
+		runtime.GOMAXPROCS(cores + builders)
 	}
 	return builders
 }

@@ -2,9 +2,10 @@ package memory
 
 import (
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"unsafe"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
@@ -22,7 +23,7 @@ func Prepare(size int64) Heap {
 	var steps [][]byte
 	var heap Heap
 	// Stay below half of the memory limit, or the garbage collector would run constantly.
-	limit := debug.SetMemoryLimit(-1) / 2
+	limit := resources.HeapLimit() / 2
 	for left := min(size, maxPrepared, limit); left >= prepareStep; left -= prepareStep {
 		step := untouched(prepareStep)
 		pages := hugePagesOf(step)

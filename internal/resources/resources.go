@@ -1,0 +1,23 @@
+// Package resources measures the cores and the memory that this process may use. Other packages ask it instead of
+// the Go runtime, whose settings cmd/kissvdb/tuning changes.
+package resources
+
+import (
+	"runtime"
+	"runtime/debug"
+)
+
+// initialProcessors is GOMAXPROCS before the program has raised it. It never changes.
+var initialProcessors = Processors()
+
+// Cores returns the number of cores on which the process can compute at once. It respects the variable GOMAXPROCS,
+// and the CPU limit that the container had at startup. The runtime rounds that limit up to at least two cores.
+func Cores() int { return min(initialProcessors, Processors()) }
+
+// Processors returns the number of goroutines that Go's scheduler runs at once. A node has more processors than
+// Cores, so that the threads that build vector graphs cannot occupy all of them.
+func Processors() int { return runtime.GOMAXPROCS(0) }
+
+// HeapLimit returns the bytes that the Go runtime may use, or math.MaxInt64 if there is no limit. In a node, it
+// follows the container's limit and the memory in use outside of the heap, so callers should not keep the result.
+func HeapLimit() int64 { return debug.SetMemoryLimit(-1) }
