@@ -42,6 +42,8 @@ type Queue struct {
 	mu       sync.Mutex
 	capacity int64
 	used     int64
+	// spare is the size of the spare room, and spareUsed its used part. See SetSpare.
+	spare, spareUsed int64
 	// fresh and overdue hold a *waiter for each waiting caller, oldest first. All overdue waiters are older than
 	// all fresh waiters.
 	fresh, overdue list.List
@@ -71,6 +73,7 @@ type waiter struct {
 	granted time.Time // zero unless the caller was served
 	// outlasted is true if the caller was served because it had outlasted the callers that gave up.
 	outlasted bool
+	inSpare   bool // true if the caller was served from the spare room
 
 	done chan struct{} // closed when the caller is served or refused
 }
@@ -84,9 +87,10 @@ func NewQueue(resource string, capacity int64) *Queue {
 // Grant is a part of a queue's capacity. It must be released. Release may be called on a nil Grant, and more than
 // once.
 type Grant struct {
-	q      *Queue
-	weight int64 // guarded by q.mu
-	ended  bool  // guarded by q.mu
+	q       *Queue
+	weight  int64 // guarded by q.mu
+	ended   bool  // guarded by q.mu
+	inSpare bool  // true if weight counts against the spare room; guarded by q.mu
 
 	// ctx and waiter are nil if the caller did not have to wait.
 	ctx    context.Context
@@ -132,11 +136,12 @@ func (q *Queue) Take(weight int64) *Grant {
 }
 
 func (q *Queue) tryAcquire(weight int64) *Grant {
-	if q.waiting() > 0 || !q.fits(weight) {
+	mustPass := q.waiting() > 0 || !q.fits(weight)
+	if mustPass && !q.isSmall(weight) {
 		return nil
 	}
-	q.used += weight
-	return &Grant{q: q, weight: weight}
+	q.count(weight, mustPass)
+	return &Grant{q: q, weight: weight, inSpare: mustPass}
 }
 
 func (q *Queue) acquire(ctx context.Context, weight int64, refusable bool) (*Grant, error) {
@@ -166,7 +171,7 @@ func (q *Queue) acquire(ctx context.Context, weight int64, refusable bool) (*Gra
 	if w.granted.IsZero() {
 		return nil, q.errRefused()
 	}
-	g := &Grant{q: q, weight: weight, ctx: ctx, waiter: w}
+	g := &Grant{q: q, weight: weight, inSpare: w.inSpare, ctx: ctx, waiter: w}
 	if ctx.Err() != nil {
 		g.Release()
 		return nil, q.errEnded(ctx)
@@ -215,15 +220,13 @@ func (g *Grant) Release() {
 		return
 	}
 	g.ended = true
-	q.used -= g.weight
+	q.count(-g.weight, g.inSpare)
 	if callerLeft {
 		q.noteLateLoss(g.waiter)
 	} else {
 		q.patience.noteSuccess()
 	}
-	if q.waiting() > 0 {
-		q.serve(time.Now())
-	}
+	q.serveReturned(g.inSpare)
 }
 
 // Resize changes the weight of the grant without waiting, even if that exceeds the capacity.
@@ -234,11 +237,12 @@ func (g *Grant) Resize(weight int64) {
 	if g.ended {
 		return
 	}
-	q.used += weight - g.weight
+	wasInSpare := g.inSpare
+	q.count(-g.weight, wasInSpare)
+	g.inSpare = wasInSpare && (weight <= g.weight || q.isSmall(weight))
 	g.weight = weight
-	if q.waiting() > 0 {
-		q.serve(time.Now())
-	}
+	q.count(weight, g.inSpare)
+	q.serveReturned(wasInSpare)
 }
 
 // noteLateLoss records that the caller of w has left after it was served. That is the queue's fault only if the
@@ -393,6 +397,6 @@ func (q *Queue) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	stats := q.stats
-	stats.Used, stats.Capacity, stats.Waiting = q.used, q.capacity, q.waiting()
+	stats.Used, stats.Capacity, stats.Waiting = q.used+q.spareUsed, q.capacity, q.waiting()
 	return stats
 }
