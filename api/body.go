@@ -8,12 +8,13 @@ import (
 	"mime"
 	"net/http"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/coding"
+	"github.com/kissvdb/kissvdb/api/httpd"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
@@ -35,7 +36,7 @@ const (
 	// memory that it holds.
 	bodyGrowth = 4
 	// assumedBody is the size for which a body of unknown size reserves memory at first.
-	assumedBody = largeBody + chunkSize
+	assumedBody = 5 * chunkSize
 	// A client that gives up while its request waits goes unnoticed until the body has been read. net/http then
 	// gets leaveNotice to find the connection closed, before any work is spent on the body.
 	leaveNotice = time.Millisecond
@@ -57,8 +58,10 @@ type bodyReader struct {
 	// w is used to set the deadlines, to close the connection and to charge the memory budget.
 	w   *response
 	buf []byte
-	// complete is true once buf holds the whole body.
-	complete bool
+	// writesSQL is the function of the route option writesSQLIf, or nil.
+	writesSQL func(start []byte) bool
+	// arrived is true once the client has sent the whole body, and complete once buf holds its content.
+	arrived, complete bool
 	// large is true if the request has its turn in access.LargeBodies.
 	large bool
 	// waited is true if the request has waited for memory.
@@ -122,16 +125,37 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	if err := b.receive(r); err != nil {
 		return nil, err
 	}
+	b.arrived = true
 	if b.waited && !task.Sleep(r.Context(), leaveNotice) {
 		return nil, fault.New(fault.Overloaded, "the request was canceled while it waited for memory")
 	}
-	if compression == coding.None {
-		err = b.reserveCopies(r, len(b.buf))
-	} else {
-		err = b.decompress(r, compression)
+	if compression != coding.None {
+		if err := b.decompress(r, compression); err != nil {
+			return nil, err
+		}
 	}
+	if err := b.correctKind(r); err != nil {
+		return nil, err
+	}
+	err = b.reserveCopies(r, len(b.buf))
 	b.complete = err == nil
 	return b.buf, err
+}
+
+// correctKind makes the request an SQL write in the memory budget if the body so far shows that it is one.
+func (b *bodyReader) correctKind(r *http.Request) error {
+	transfer := &b.w.transfer
+	if b.writesSQL == nil || len(b.buf) <= smallTransfer || transfer.Kind() == budget.SQLWrites || !b.writesSQL(b.buf) {
+		return nil
+	}
+	if transfer.Held() == 0 {
+		transfer.SetKind(budget.SQLWrites)
+		return nil
+	}
+	transfer.Urgent = continuesTransaction(r, b.buf)
+	ctx, cancel := context.WithTimeout(r.Context(), b.limits.timeout)
+	defer cancel()
+	return transfer.MoveToSQL(ctx, int64(cap(b.buf)))
 }
 
 // receive reads the body into b.buf. The first bytes need no memory from the budget, so a client that announces a
@@ -181,6 +205,11 @@ func (b *bodyReader) grow(r *http.Request) error {
 		size, expected = b.limits.maxBytes, assumedBody
 	}
 	next := min(size, smallTransfer)
+	if b.w.transfer.Held() == 0 {
+		if err := b.correctKind(r); err != nil {
+			return err
+		}
+	}
 	if len(b.buf) > smallTransfer {
 		if next = len(b.buf) * bodyGrowth; 2*next > size {
 			next = size
@@ -245,7 +274,8 @@ func (b *bodyReader) reserveCopies(r *http.Request, size int) error {
 func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 	if size > largeBody && !b.large && b.w.meter != nil {
 		b.w.transfer.Yield()
-		if err := b.w.meter.enter(access.LargeBodies, b.limits.timeout/2); err != nil {
+		enter := func() error { return b.w.meter.enter(access.LargeBodies, b.limits.timeout/2) }
+		if err := b.pause(r, enter); err != nil {
 			return err
 		}
 		b.large = true
@@ -257,11 +287,30 @@ func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 	b.waited = true
 	b.w.transfer.Urgent = continuesTransaction(r, b.buf)
 	b.w.setReadDeadline(time.Time{})
-	if err := b.awaitMemory(r.Context(), int64(n), int64(expected)); err != nil {
+	await := func() error { return b.awaitMemory(r.Context(), int64(n), int64(expected)) }
+	if err := b.pause(r, await); err != nil {
 		return err
 	}
 	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
 	return nil
+}
+
+// pause calls wait, during which the body is not read. The data that arrives meanwhile is charged to the memory budget,
+// and the request is refused if that data has no room.
+func (b *bodyReader) pause(r *http.Request, wait func() error) error {
+	unread := httpd.Window(r)
+	if r.ContentLength >= 0 {
+		unread = min(unread, r.ContentLength-int64(len(b.buf)))
+	}
+	if b.arrived || unread <= smallTransfer {
+		return wait()
+	}
+	release, err := b.w.budget.HoldUnread(unread)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return wait()
 }
 
 // awaitMemory waits until the request may hold n bytes. The wait does not count against the time for the response.
@@ -270,20 +319,6 @@ func (b *bodyReader) awaitMemory(ctx context.Context, n, expected int64) error {
 	err := b.w.transfer.Hold(ctx, n, expected, b.limits.timeout)
 	b.w.setWriteDeadline(time.Now().Add(requestPhases * b.limits.timeout))
 	return err
-}
-
-// batonMember matches the member by which a Hrana request continues an earlier request.
-var batonMember = regexp.MustCompile(`"baton"\s*:\s*"`)
-
-// continuesTransaction guesses from the start of its body whether r belongs to an SQL transaction. Such a request
-// must not queue for memory behind the writes that wait for its lock. A wrong guess only changes the order.
-func continuesTransaction(r *http.Request, start []byte) bool {
-	start = start[:min(len(start), smallTransfer)]
-	if isHrana(r.URL.Path) {
-		return batonMember.Match(start)
-	}
-	return strings.HasPrefix(r.URL.Path, "/v1/sql/") &&
-		(r.Header[stepHeader] != nil || bytes.Contains(start, []byte(`"transaction"`)))
 }
 
 // end converts the error from the last read of the body to an API error. For io.EOF, it clears the read

@@ -16,6 +16,9 @@ const (
 	smallTransfer = 16 << 10
 	// compressorBytes is the memory that the compression of a response takes.
 	compressorBytes = 1 << 20
+	// cursorBuffer is the size up to which the memory budget ignores the buffer of an SQL cursor. A node has few cursors,
+	// their clients pause for good reasons, and they cannot be resumed.
+	cursorBuffer = 4 * chunkSize
 )
 
 // errNoRoom is returned by a handler that has dropped its result, because the memory budget had no room for it.
@@ -51,7 +54,7 @@ func (w *response) reserve(size int64) error {
 		return nil
 	}
 	// A huge result leaves a part of the budget to the other transfers, because its download may take long.
-	w.needed = w.bodyBytes + min(size+w.compressorBytes(), w.budget.Stats().Capacity/4*3)
+	w.needed = w.bodyBytes + min(size+w.compressorBytes(), w.transfer.Capacity()/4*3)
 	if w.repeatable && !w.transfer.TryHold(w.needed, 0) {
 		return errNoRoom
 	}
@@ -81,6 +84,9 @@ func (w *response) writeWatched(b []byte) (written int, err error) {
 	if w.compressor != nil {
 		w.buffered += compressorBytes
 	}
+	if w.fromCursor && w.buffered <= cursorBuffer {
+		w.buffered = 0
+	}
 	for chunk := range slices.Chunk(b, chunkSize) {
 		n, err := w.transfer.Send(w.buffered, func() (int, error) { return w.writeBody(chunk) })
 		if written += n; err != nil {
@@ -93,7 +99,7 @@ func (w *response) writeWatched(b []byte) (written int, err error) {
 // keepPending charges the memory budget for size more bytes whenever a write is blocked, until done is called. A huge
 // size leaves a part of the budget to the other transfers.
 func (w *response) keepPending(size int64) (done func()) {
-	w.pending = min(size, w.budget.Stats().Capacity/4)
+	w.pending = min(size, w.transfer.Capacity()/4)
 	return func() { w.pending = 0 }
 }
 

@@ -25,13 +25,44 @@ func smallBudget(cfg *Config) {
 	cfg.BodyMemory, cfg.StallTimeout, cfg.MaxJSONBytes = testBudget, 300*time.Millisecond, 1<<20
 }
 
-// occupyBudget takes the whole memory budget until the test ends or release is called.
+// occupyBudget takes the whole memory budget, with its spare room, until the test ends or release is called.
 func (f *fixture) occupyBudget() (release func()) {
-	var other budget.Transfer
-	other.Init(f.server.router.budget, nil)
-	other.Take(f.server.router.budget.Stats().Capacity)
-	f.t.Cleanup(other.Release)
-	return other.Release
+	return f.occupy(budget.Reads, budget.Writes, budget.SQLWrites)
+}
+
+// occupy is like occupyBudget for some kinds of requests.
+func (f *fixture) occupy(kinds ...budget.Kind) (release func()) {
+	b := f.server.router.budget
+	var others []*budget.Transfer
+	for _, kind := range kinds {
+		another := func() *budget.Transfer {
+			other := new(budget.Transfer)
+			other.Init(b, kind, nil)
+			others = append(others, other)
+			return other
+		}
+		another().Take(b.Size())
+		for n := b.Size(); n > 0; n /= 2 {
+			another().TryHold(n, 0)
+		}
+	}
+	release = func() {
+		for _, other := range others {
+			other.Release()
+		}
+	}
+	f.t.Cleanup(release)
+	return release
+}
+
+// demandAll starts a transfer that waits for all the memory of a kind.
+func (f *fixture) demandAll(kind budget.Kind) {
+	go func() {
+		var other budget.Transfer
+		other.Init(f.server.router.budget, kind, nil)
+		other.Hold(f.t.Context(), f.server.router.budget.Size(), 0, time.Minute)
+		other.Release()
+	}()
 }
 
 // stall sends text on a new connection, and then neither sends nor reads.
@@ -121,7 +152,8 @@ func TestStallIsEndedOnlyForMemory(t *testing.T) {
 	<-time.After(time.Second) // This is the stall.
 	fmt.Fprint(spared, "}")
 	wantOK(t, "an upload that stalled while the budget had room", readAnswer(t, spared))
-	f.occupyBudget()
+	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used == int64(len(valueOfSize(1e6))) })
+	f.demandAll(budget.Writes)
 	readAnswer(t, ended).want(t, 503, "overloaded")
 }
 
@@ -131,7 +163,7 @@ func TestTricklingUploadIsEnded(t *testing.T) {
 	f := newFixture(t, smallBudget)
 	c := f.stall(unfinishedPut("k")[:100_000])
 	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used > 0 })
-	f.occupyBudget()
+	f.demandAll(budget.Writes)
 	testenv.Until(t, func() bool {
 		fmt.Fprint(c, "x")
 		return f.server.router.budget.Ended() > 0
@@ -151,7 +183,8 @@ func TestSlowTransfersAreNotEnded(t *testing.T) {
 	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used > 0 })
 	download := f.stall(rawRequest("GET /v1/state", ""))
 	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used > 8e6 })
-	f.occupyBudget()
+	f.demandAll(budget.Reads)
+	f.demandAll(budget.Writes)
 	for pace := time.Tick(100 * time.Millisecond); len(put) > step; <-pace {
 		put = put[step:]
 		fmt.Fprint(upload, put[:min(step, len(put))])
@@ -225,10 +258,14 @@ func TestStalledStreamsAreEnded(t *testing.T) {
 		f.putDirectly("k", valueOfSize(50_000))
 	}
 	idle := f.stall(rawRequest("GET /v1/stream?since=0&key_prefix=other", ""))
-	for range 3 {
-		f.stall(rawRequest("GET /v1/stream?since=0", ""))
+	var stalled []net.Conn
+	for range 4 {
+		stalled = append(stalled, f.stall(rawRequest("GET /v1/stream?since=0", "")))
 	}
-	f.untilEnded(3)
+	f.untilEnded(3) // Nobody needs the memory of the last stream.
+	for _, c := range stalled {
+		c.Close()
+	}
 	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used == 0 })
 	f.putDirectly("other", "1")
 	for lines := bufio.NewScanner(idle); !strings.Contains(lines.Text(), `"other"`); {
@@ -262,13 +299,14 @@ func TestBudgetOverHTTP2(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stalled.Body.Close()
-	release := f.occupyBudget()
+	release := f.occupy(budget.Writes)
 	const uploads = 20
 	answers := make(chan answer, uploads)
 	for range uploads {
 		go func() { answers <- f.put("/v1/state/k", valueOfSize(1e6)) }()
 	}
 	f.untilWaiting(uploads)
+	f.demandAll(budget.Reads)
 	f.untilEnded(1)
 	wantOK(t, "a small put beside waiting uploads", f.put("/v1/state/small", valueOfSize(16_000)))
 	release()
@@ -311,6 +349,6 @@ func TestStalledHTTP2Connection(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { res.Body.Close() })
-	f.occupyBudget()
-	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used == testBudget })
+	f.demandAll(budget.Reads)
+	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used == 0 })
 }

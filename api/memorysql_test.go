@@ -59,7 +59,7 @@ func TestWritesAreNotRepeatedForMemory(t *testing.T) {
 	f.execSQL(update).has(t, 200, `1000x"`)
 	f.post("/v2/pipeline", hranaBody(update)).has(t, 200, `1000xx"`)
 
-	f.stall(rawRequest("PUT /v1/state/k", valueOfSize(100_000)))
+	f.stall(rawRequest("POST /v1/sql/exec", insertOfSize(100_000)))
 	f.untilWaiting(1)
 	tx := f.begin(`{"timeout_ms":60000}`)
 	tx.query("SELECT a FROM t").has(t, 200, `1000xx"`)

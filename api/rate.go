@@ -91,7 +91,8 @@ func (m *meter) admit(r *request, rt *route) error {
 	// Wait for a concurrency slot before checking the rate limits. An earlier request is charged before it
 	// releases its slot, so this order lets the check include the cost of that earlier request.
 	if c.pooled && !c.poolsItself {
-		if err := m.enter(c.pool, r.timeout/2); err != nil {
+		enter := func() error { return m.enter(c.pool, r.timeout/2) }
+		if err := r.body.pause(r.Request, enter); err != nil {
 			return err
 		}
 	}

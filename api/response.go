@@ -68,6 +68,8 @@ type response struct {
 	bodyBytes, needed, buffered int64
 	// pending is the memory of what a stream has yet to write. It is charged only while a write is blocked.
 	pending int64
+	// fromCursor is true if the response consists of the rows of an SQL cursor.
+	fromCursor bool
 }
 
 // annotator adds the headers that are known only when a response starts.
@@ -79,9 +81,9 @@ func (w *response) init(rw http.ResponseWriter, requestID string, accepted codin
 }
 
 // join makes the response to r, and the body of r, count against b.
-func (w *response) join(b *budget.Budget, r *http.Request) {
+func (w *response) join(b *budget.Budget, kind budget.Kind, r *http.Request) {
 	w.budget, w.request = b, r
-	w.transfer.Init(b, w)
+	w.transfer.Init(b, kind, w)
 }
 
 // reset clears everything but the buffer.
@@ -233,7 +235,7 @@ func (w *response) compress() {
 
 // mayCompress reports whether the client accepts compression and the node has memory to spare for it. A compressor
 // takes much more than most responses.
-func (w *response) mayCompress() bool { return w.coding != coding.None && !w.budget.UsedUp() }
+func (w *response) mayCompress() bool { return w.coding != coding.None && !w.transfer.UsedUp() }
 
 // end writes the rest of the body and releases the compressor.
 func (w *response) end(rest []byte) error {

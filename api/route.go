@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -40,6 +41,9 @@ type route struct {
 	// anyStaleness is true if the route serves data, but ignores Kiss-Max-Stale.
 	anyStaleness bool
 	cost         cost
+	// isStream is true for the event stream, and writesSQL is set by the option writesSQLIf.
+	isStream  bool
+	writesSQL func(start []byte) bool
 }
 
 // cost describes how a token's rate limits apply to a route, beyond the bytes that every request is charged
@@ -174,6 +178,28 @@ func pooled(pool access.Pool) routeOption {
 
 // poolsItself is like pooled for a route whose pool depends on the body. The handler must call meter.enterLate.
 func poolsItself(rt *route) { rt.cost.pooled, rt.cost.poolsItself = true, true }
+
+// streams declares that a route sends events for as long as its client stays.
+func streams(rt *route) { rt.isStream = true }
+
+// writesSQLIf declares that only the body tells whether a request may wait for the SQL write lock. The function is
+// given the start of a large body, and later all of it.
+func writesSQLIf(writesSQL func(start []byte) bool) routeOption {
+	return func(rt *route) { rt.writesSQL = writesSQL }
+}
+
+// memoryKind returns the kind with which the requests of the route enter the memory budget. rt may be nil.
+func (rt *route) memoryKind() budget.Kind {
+	switch {
+	case rt != nil && rt.isStream:
+		return budget.Streams
+	case rt == nil || !rt.writes():
+		return budget.Reads
+	case strings.HasPrefix(rt.pattern, "/v1/sql/"):
+		return budget.SQLWrites
+	}
+	return budget.Writes
+}
 
 // writes reports whether the route may change something.
 func (rt *route) writes() bool { return rt.grant.write }

@@ -95,12 +95,13 @@ func (rr *router) add(rt *route) {
 // serve returns the http.HandlerFunc to register with chi for rt. That function calls h for each request that
 // passes rr.admit. rt is nil if h handles the requests that match no route.
 func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.HandlerFunc {
+	kind := rt.memoryKind()
 	return func(rw http.ResponseWriter, req *http.Request) {
 		start := time.Now()
 		x := rr.exchanges.Get().(*exchange)
 		w, r := &x.response, &x.request
 		w.init(rw, rr.headers.set(rw.Header(), req), coding.Accepted(req.Header["Accept-Encoding"]), rr.log)
-		w.join(rr.budget, req)
+		w.join(rr.budget, kind, req)
 		r.init(req, w, rr.bodies, rr.limits.timeout)
 		r.nodeStaleness = rr.staleness
 		defer rr.finish(x, measured, start)
@@ -198,6 +199,7 @@ func (rr *router) dispatch(rt *route) handler {
 		if r.scans() {
 			r.level.Meter = r.write.Meter
 		}
+		r.body.writesSQL = rt.writesSQL
 		return r.handle(w)
 	})
 	return func(w *response, r *request) error {

@@ -75,11 +75,11 @@ func (h *handlers) routes() []*route {
 		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, scans, withRoom,
 			takes(wire.NewShape("searches", "include_vector").With("searches", searchShape()))),
 
-		post("/v1/tx", h.tx.transact, writesPerItem, bulk,
+		post("/v1/tx", h.tx.transact, writesPerItem, bulk, writesSQLIf(txWritesSQL),
 			takes(wire.ShapeOf[txBody]().With("operations", h.tx.operations.shape()))),
 
-		get("/v1/stream", h.stream.serve, readsPerItem, streamParams, untraced, anyStaleness),
-		get("/v1/events", h.stream.serve, readsPerItem, streamParams, untraced, anyStaleness),
+		get("/v1/stream", h.stream.serve, readsPerItem, streamParams, streams, untraced, anyStaleness),
+		get("/v1/events", h.stream.serve, readsPerItem, streamParams, streams, untraced, anyStaleness),
 	}
 	return slices.Concat(data, h.sqlRoutes(), h.adminRoutes())
 }
@@ -89,6 +89,7 @@ func (h *handlers) sqlRoutes() []*route {
 	withSQL := requires(h.sql.db.CheckEnabled)
 	takesStatements := takes(wire.ShapeOf[execBody]().With("statements", wire.ShapeOf[writeBody]()))
 	takesTransaction := takes(wire.ShapeOf[transactionMember]())
+	hranaWrites := writesSQLIf(hranaWritesSQL)
 	queries := pooled(access.Queries)
 	return []*route{
 		post("/v1/sql/query", h.sql.query, reads("sql"), scans, queries, withSQL, takes(wire.ShapeOf[queryBody]())),
@@ -101,9 +102,9 @@ func (h *handlers) sqlRoutes() []*route {
 
 		get("/v2", h.sql.hranaVersion),
 		get("/v3", h.sql.hranaVersion),
-		post("/v2/pipeline", h.sql.hranaPipeline, reads("sql"), scans, mayWrite, withSQL),
-		post("/v3/pipeline", h.sql.hranaPipeline, reads("sql"), scans, mayWrite, withSQL),
-		post("/v3/cursor", h.sql.hranaCursor, reads("sql"), scans, mayWrite, withSQL),
+		post("/v2/pipeline", h.sql.hranaPipeline, reads("sql"), scans, mayWrite, hranaWrites, withSQL),
+		post("/v3/pipeline", h.sql.hranaPipeline, reads("sql"), scans, mayWrite, hranaWrites, withSQL),
+		post("/v3/cursor", h.sql.hranaCursor, reads("sql"), scans, mayWrite, hranaWrites, withSQL),
 	}
 }
 
@@ -139,6 +140,9 @@ func (h *handlers) adminRoutes() []*route {
 	}
 }
 
+// opSQL is the only operation of /v1/tx that needs the SQL write lock.
+const opSQL = "sql.exec"
+
 // operations returns the operations that /v1/tx supports, keyed by the value of their "op" field. Each
 // decoder is defined next to the handler of the equivalent standalone route.
 func (h *handlers) operations() operationTable {
@@ -162,6 +166,6 @@ func (h *handlers) operations() operationTable {
 		"vector.delete":          {h.points.txDelete, wire.NewShape("collection", "id").Deleting()},
 		"vector.delete_matching": {h.points.txDeleteMatching, nil},
 
-		"sql.exec": {h.sql.txExec, wire.ShapeOf[txExecBody]()},
+		opSQL: {h.sql.txExec, wire.ShapeOf[txExecBody]()},
 	}
 }

@@ -13,7 +13,7 @@
 //	router.go, route.go                      the steps of every request, and what a route declares
 //	request.go, params.go, body.go           a request, its query and its body
 //	response.go, download.go                 a response, and long responses
-//	memory.go, footprint.go                  how responses are charged to the memory budget
+//	memory.go, footprint.go, bodykind.go     how bodies and responses are charged to the memory budget
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, grants.go                       authentication and authorization
@@ -102,7 +102,7 @@ type Config struct {
 	// StreamWriteTimeout is how long a write to a stream may block before the stream is closed. Zero means
 	// 2 minutes.
 	StreamWriteTimeout time.Duration
-	// StallTimeout is how long a client may stall a transfer while the memory budget is used up. Zero means 3
+	// StallTimeout is how long a client may stall a transfer whose memory another request needs. Zero means 3
 	// seconds.
 	StallTimeout time.Duration
 }

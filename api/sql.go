@@ -75,6 +75,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 	}
 	closeRows := sync.OnceFunc(rows.Close)
 	defer closeRows()
+	w.fromCursor = true
 	w.setOffset(rows.Offset)
 	out := newRowStream(w, format, h.policy)
 	defer out.close()

@@ -1,201 +1,144 @@
-// Package budget bounds the memory that request bodies, responses and the buffers of streams take together.
+// Package budget bounds the memory that request bodies, responses and the buffers of streams take.
 //
-// A transfer holds a part of the budget, and waits if there is no room. While the budget is used up, it ends the
-// transfers that their clients have stalled, and no others.
+// Each kind of request has a pool of its own, so that it never queues behind another kind. A transfer holds a part of
+// its pool, and waits if there is no room. A transfer that its client has stalled is ended if that makes room for
+// another transfer. See docs/decisions/0051-admission.md.
 //
-//	budget.go     the size of the budget, and the watch over transfers that wait for their clients
+//	budget.go     the kinds of requests, and the division of the memory between them
+//	pool.go       the memory of one kind
 //	transfer.go   how a request obtains memory
-//	overdraft.go  the order in which transfers may exceed the budget
+//	overdraft.go  the order in which transfers may exceed their pool
+//	stall.go      the watch over transfers that wait for their clients
+//	move.go       transfers whose kind is known only after their body has arrived
 package budget
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/admission"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 const (
-	// The budget is the memory limit divided by limitShare, but at most maxSize.
+	// The size of the budget is the memory limit divided by limitShare, but at most maxSize.
 	limitShare = 8
 	maxSize    = 1 << 30
-
-	// The budget looks at the blocked transfers stallLooks times within the stall time. Counting these looks keeps
-	// the clock out of reads and writes, and a pause of the whole process does not count against any client.
-	stallLooks = 30
-	// An upload that has been found blocked lagLooks times returns most of the memory that it does not use yet.
-	lagLooks = 2
-	// minProgress is the number of bytes that a client must send within the stall time.
-	minProgress = 4 << 10
+	// Small transfers pass large transfers through spare room of 1/spareShare of that size.
+	spareShare = 8
+	// The unread data of waiting uploads may take 1/unreadShare of the memory limit, but at least minUnread, which
+	// suffices for all requests of one HTTP/2 connection.
+	unreadShare = 4
+	minUnread   = 64 << 20
 )
+
+// Kind is a kind of request. The kinds differ in what can keep a request from returning its memory.
+type Kind int
+
+// These are the kinds of requests.
+const (
+	Reads     Kind = iota // depend only on their clients
+	Writes                // also wait for a majority of the nodes
+	SQLWrites             // also wait for the SQL write lock
+	Streams               // hold memory only while a write to the client is blocked, and never wait for it
+	kinds
+)
+
+// guaranteed returns the part of a budget of the given size that k may use whatever the other kinds hold.
+func (k Kind) guaranteed(size int64) int64 {
+	if k == Reads || k == Writes {
+		return size / 2
+	}
+	return size / 4
+}
 
 // Budget is the memory for all transfers of a server. It is safe for concurrent use.
 type Budget struct {
-	queue     *admission.Queue
 	fixedSize int64
 	stall     time.Duration
-	// overdraft admits one transfer at a time beyond the budget. Without it, transfers that hold some memory and
-	// need more could wait for each other forever. urgentOverdraft does the same for urgent transfers, for which
-	// the holder of overdraft may be waiting.
-	overdraft, urgentOverdraft overdraft
+	pools     [kinds]*pool
+	moving    *admission.Queue // the bodies that have left one pool and wait for another
+	unread    *admission.Queue // see HoldUnread
 
-	// freed wakes a transfer that waits for room to grow.
-	freed chan struct{}
-
-	capacity atomic.Int64
-	growing  atomic.Int64  // the number of transfers that wait for room or for an overdraft
 	arrivals atomic.Uint64 // the number of transfers that have asked for memory
-	ended    atomic.Uint64
-	usedUp   atomic.Bool
-
-	mu       sync.Mutex
-	wanted   int64       // the memory that growing transfers wait for as their last step
-	blocked  []*Transfer // the transfers that are reading from their client or writing to it
-	timer    *time.Timer // calls watch
-	watching bool        // whether timer is set
+	refused  atomic.Uint64 // the number of transfers for which moving or unread had no room
 }
 
 // New returns a Budget of size bytes. If size is zero, the budget follows the memory limit of the process. A client
 // has stalled its transfer if it makes no progress for the given time.
 func New(size int64, stall time.Duration) *Budget {
-	b := &Budget{fixedSize: size, stall: stall, freed: make(chan struct{}, 1)}
-	b.queue = admission.NewQueue("memory", 0)
-	b.resize()
+	b := &Budget{fixedSize: size, stall: stall, moving: newQueue(), unread: newQueue()}
+	for kind := range kinds {
+		b.pools[kind] = &pool{budget: b, kind: kind, queue: newQueue(), freed: make(chan struct{}, 1)}
+	}
 	return b
 }
 
-// resize follows the memory limit. It withholds up to half of the budget from the queue for b.wanted, which would
-// otherwise never find room. The caller holds b.mu.
-func (b *Budget) resize() {
-	size := b.fixedSize
-	if size <= 0 {
-		size = min(resources.HeapLimit()/limitShare, maxSize)
+func newQueue() *admission.Queue { return admission.NewQueue("memory", 0) }
+
+// Size returns the memory that one kind may use while the other kinds use none.
+func (b *Budget) Size() int64 {
+	if b.fixedSize > 0 {
+		return b.fixedSize
 	}
-	b.capacity.Store(size)
-	b.queue.SetCapacity(size - min(b.wanted, size/2))
+	return min(resources.HeapLimit()/limitShare, maxSize)
 }
 
-// headroom returns the memory that a transfer must leave free if it grows while it still depends on its client. It
-// suffices for the last steps of other transfers, and for one more transfer to begin. The caller holds b.mu.
-func (b *Budget) headroom() int64 { return b.wanted + b.capacity.Load()/aheadShare }
-
-// want changes the number of growing transfers, and b.wanted.
-func (b *Budget) want(transfers, bytes int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.growing.Add(transfers)
-	b.wanted += bytes
-	b.resize()
-	b.wake()
-}
-
-// wake lets one of the growing transfers look for room.
-func (b *Budget) wake() {
-	select {
-	case b.freed <- struct{}{}:
-	default:
+// capacity returns the memory that a kind may use at present: what the other kinds leave of the budget, but at least
+// its guaranteed part.
+func (b *Budget) capacity(kind Kind) int64 {
+	size := b.Size()
+	left := size
+	for _, p := range b.pools {
+		if p.kind != kind {
+			left -= p.queue.Stats().Used
+		}
 	}
+	return max(left, kind.guaranteed(size))
 }
 
-// Stats returns the statistics of the budget, in bytes.
+// HoldUnread accounts for n bytes that a client can send into the server's buffers while its upload waits. The caller
+// must call release when the wait is over. If such buffers take too much memory, the error is a fault.Overloaded.
+func (b *Budget) HoldUnread(n int64) (release func(), err error) {
+	size := max(resources.HeapLimit()/unreadShare, minUnread)
+	if b.fixedSize > 0 {
+		size = minUnread
+	}
+	b.unread.SetCapacity(size)
+	b.unread.SetSpare(b.Size() / spareShare)
+	grant := b.unread.TryAcquire(n)
+	if grant == nil {
+		return nil, b.refuse("memory")
+	}
+	return grant.Release, nil
+}
+
+// refuse counts a transfer that may not wait for resource, and returns its error.
+func (b *Budget) refuse(resource string) error {
+	b.refused.Add(1)
+	return fault.New(fault.Overloaded,
+		"too many large requests wait for %s on this node: try again later, or send fewer requests", resource)
+}
+
+// Stats returns the statistics of all kinds together, in bytes.
 func (b *Budget) Stats() admission.Stats {
-	stats := b.queue.Stats()
-	stats.Capacity = b.capacity.Load()
-	stats.Waiting += int(b.growing.Load())
-	return stats
+	moving := b.moving.Stats()
+	sum := admission.Stats{Capacity: b.Size(), Used: moving.Used, Waiting: moving.Waiting, Refused: b.refused.Load()}
+	for _, p := range b.pools {
+		stats := p.stats()
+		sum.Used += stats.Used
+		sum.Waiting += stats.Waiting
+		sum.Refused += stats.Refused
+		sum.Abandoned += stats.Abandoned
+	}
+	return sum
 }
 
 // Ended returns the number of stalled transfers that the budget has ended.
-func (b *Budget) Ended() uint64 { return b.ended.Load() }
-
-// UsedUp reports whether the budget was used up a moment ago, while transfers waited for their clients.
-func (b *Budget) UsedUp() bool { return b.usedUp.Load() }
-
-// block adds t to the blocked transfers.
-func (b *Budget) block(t *Transfer) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	t.index = len(b.blocked)
-	b.blocked = append(b.blocked, t)
-	if b.watching {
-		return
+func (b *Budget) Ended() (n uint64) {
+	for _, p := range b.pools {
+		n += p.ended.Load()
 	}
-	b.watching = true
-	b.timer = time.AfterFunc(b.stall/stallLooks, b.watch)
-}
-
-// unblock removes t from the blocked transfers. Once it has returned, watch does not use t or its client.
-func (b *Budget) unblock(t *Transfer) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	last := len(b.blocked) - 1
-	b.blocked[t.index] = b.blocked[last]
-	b.blocked[t.index].index = t.index
-	b.blocked[last] = nil
-	b.blocked = b.blocked[:last]
-}
-
-// watch looks at the blocked transfers, and ends the stalled ones if the budget is used up. It schedules its next
-// call as long as any transfer is blocked.
-func (b *Budget) watch() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.resize()
-	for _, t := range b.blocked {
-		b.look(t)
-	}
-	stats := b.Stats()
-	usedUp := stats.Waiting > 0 || stats.Used > stats.Capacity
-	for _, t := range b.blocked {
-		if usedUp && !t.ended && t.stalledLooks > stallLooks {
-			b.end(t)
-		}
-		if stats.Used+b.headroom() <= stats.Capacity {
-			t.Yield() // A slow transfer must not keep an overdraft that it no longer needs.
-		}
-	}
-	b.watching = len(b.blocked) > 0
-	b.usedUp.Store(usedUp && b.watching)
-	if b.watching {
-		b.timer.Reset(b.stall / stallLooks)
-	}
-}
-
-// look records that t is blocked, and charges it for the memory that it really holds.
-func (b *Budget) look(t *Transfer) {
-	t.looks++
-	t.stalledLooks++
-	switch {
-	case t.ended && t.stalledLooks == stallLooks:
-		t.client.Disconnect()
-	case t.ended:
-		t.client.Interrupt(t.direction) // Another goroutine may have extended the deadline.
-	case t.direction == Sending && t.buffered > t.charged:
-		t.charge(t.buffered)
-	case t.direction == Receiving && t.looks >= lagLooks && t.charged > max(t.held, t.kept):
-		if t.stalledLooks >= lagLooks {
-			b.queue.PreferNewest(b.stall / stallLooks)
-		}
-		t.charge(max(t.held, t.kept))
-	}
-}
-
-// end interrupts the stalled transfer t.
-func (b *Budget) end(t *Transfer) {
-	t.ended, t.stalledLooks = true, 0
-	b.ended.Add(1)
-	// The waiters are not to blame for the delay. Those that arrived together with t may well stall too, and a
-	// later caller should not have to wait until each of them has done so.
-	b.queue.Excuse()
-	b.queue.PreferNewest(b.stall)
-	if t.overdraft != nil {
-		t.overdraft.noteStall(b.stall)
-	}
-	// Replace the grant, because the queue would take the end of the request for a caller that gave up.
-	grant := t.grant
-	t.grant = b.queue.Take(t.charged)
-	grant.Release()
-	t.client.Interrupt(t.direction)
+	return n
 }

@@ -19,7 +19,7 @@ func TestGrowingTransfersFinish(t *testing.T) {
 		for range 50 {
 			transfers.Go(func() {
 				var transfer Transfer
-				transfer.Init(b, nil)
+				transfer.Init(b, Writes, nil)
 				defer transfer.Release()
 				for _, n := range []int64{first, final} {
 					if err := transfer.Hold(t.Context(), n, 0, time.Minute); err != nil {
@@ -48,8 +48,12 @@ type silentClient struct{ interrupted chan struct{} }
 func (c silentClient) Interrupt(Direction) { close(c.interrupted) }
 func (c silentClient) Disconnect()         {}
 
+// read blocks until the client is interrupted, or until the request times out.
 func (c silentClient) read() (int, error) {
-	<-c.interrupted
+	select {
+	case <-c.interrupted:
+	case <-time.After(time.Minute):
+	}
 	return 0, os.ErrDeadlineExceeded
 }
 
@@ -65,7 +69,7 @@ func TestWaitOutlastsStalledTransfers(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				client := silentClient{make(chan struct{})}
 				var transfer Transfer
-				transfer.Init(b, client)
+				transfer.Init(b, Writes, client)
 				defer transfer.Release()
 				defer cancel() // net/http cancels a request whose read has failed.
 				if err := transfer.Hold(ctx, size+1, 0, 10*time.Second); err != nil {
@@ -76,7 +80,8 @@ func TestWaitOutlastsStalledTransfers(t *testing.T) {
 			})
 		}
 		transfers.Wait()
-		if stats := b.Stats(); b.Ended() != stalled || stats.Abandoned > 0 {
+		// Nobody needs the memory of the last transfer.
+		if stats := b.Stats(); b.Ended() != stalled-1 || stats.Abandoned > 0 {
 			t.Errorf("%d of %d transfers were ended, and %d count as abandoned", b.Ended(), stalled, stats.Abandoned)
 		}
 	})
@@ -99,7 +104,7 @@ func newCrowd(t *testing.T) *crowd {
 func (c *crowd) start(client Client, proceed func(*Transfer)) {
 	c.uploads.Go(func() {
 		var transfer Transfer
-		transfer.Init(c.budget, client)
+		transfer.Init(c.budget, Writes, client)
 		defer transfer.Release()
 		transfer.Take(1)
 		if err := transfer.Hold(context.Background(), 2000, 2000, time.Hour); err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// An overdraft admits one transfer at a time beyond the budget. It is safe for concurrent use.
+// An overdraft admits one transfer at a time beyond the capacity of a pool. It is safe for concurrent use.
 //
 // The oldest transfer goes first. If it stalls, the transfers that arrived with it may well stall too, so the newest
 // transfers go first for a while. A stall of one of these transfers does not extend that time, because a steady supply
@@ -81,4 +81,12 @@ func (c *claim) noteStall(d time.Duration) {
 	if !c.outOfTurn {
 		o.newestUntil = time.Now().Add(d)
 	}
+}
+
+// isAwaited reports whether another transfer waits for the overdraft that c holds.
+func (c *claim) isAwaited() bool {
+	o := c.overdraft
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.waiting) > 0
 }

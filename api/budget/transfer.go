@@ -38,22 +38,23 @@ type Client interface {
 
 // Transfer is the share of one request in a Budget. It is not safe for concurrent use.
 type Transfer struct {
-	budget *Budget
+	pool   *pool
 	client Client
-	// Urgent lets the transfer pass the waiters. It is for requests that the holders of the budget may wait for.
+	// Urgent lets the transfer pass the waiters. It is for requests that the holders of the pool may wait for.
 	Urgent bool
 
 	arrival  uint64             // numbers the transfers in the order in which they first asked for memory
 	stopWait context.CancelFunc // ends the context of grant
+	moving   *admission.Grant   // see MoveToSQL
 
-	// While the transfer is blocked, the following fields are guarded by Budget.mu.
+	// While the transfer is blocked, the following fields are guarded by pool.mu.
 	grant        *admission.Grant
 	overdraft    *claim // the overdraft that the transfer holds, or nil
 	charged      int64  // the weight of grant
 	held         int64  // the part of charged that the request has declared to use
 	kept         int64  // the part of charged that a slow transfer keeps even if it does not use it yet
 	buffered     int64  // the memory that the blocked write keeps in use
-	index        int    // the position in Budget.blocked
+	index        int    // the position in pool.blocked
 	direction    Direction
 	looks        int // how often the transfer was found blocked
 	stalledLooks int // how often it was found blocked since its last progress
@@ -62,7 +63,19 @@ type Transfer struct {
 }
 
 // Init prepares a zero Transfer.
-func (t *Transfer) Init(b *Budget, c Client) { t.budget, t.client = b, c }
+func (t *Transfer) Init(b *Budget, kind Kind, c Client) { t.pool, t.client = b.pools[kind], c }
+
+// Kind returns the kind of the transfer.
+func (t *Transfer) Kind() Kind { return t.pool.kind }
+
+// SetKind changes the kind of a transfer that holds no memory.
+func (t *Transfer) SetKind(kind Kind) { t.pool = t.pool.budget.pools[kind] }
+
+// Capacity returns the memory that all transfers of this kind may use at present.
+func (t *Transfer) Capacity() int64 { return t.pool.budget.capacity(t.pool.kind) }
+
+// UsedUp reports whether the memory for this kind was used up a moment ago, while transfers waited for their clients.
+func (t *Transfer) UsedUp() bool { return t.pool.usedUp.Load() }
 
 // Held returns the number of bytes that the transfer holds.
 func (t *Transfer) Held() int64 { return t.held }
@@ -78,7 +91,7 @@ func (t *Transfer) Take(n int64) {
 func (t *Transfer) charge(n int64) {
 	t.charged = n
 	if t.grant == nil {
-		t.grant = t.budget.queue.Take(n)
+		t.grant = t.pool.queue.Take(n)
 		return
 	}
 	t.grant.Resize(n)
@@ -87,23 +100,31 @@ func (t *Transfer) charge(n int64) {
 // TryHold is like Hold, but returns false instead of waiting.
 func (t *Transfer) TryHold(n, expected int64) bool {
 	if t.arrival == 0 {
-		t.arrival = t.budget.arrivals.Add(1)
+		t.arrival = t.pool.budget.arrivals.Add(1)
 	}
 	switch {
 	case n <= t.charged:
 	case t.grant != nil || t.Urgent:
-		if !t.tryGrow(n, expected == 0) {
+		if !t.tryGrow(n, expected) {
 			return false
 		}
 	default:
+		t.pool.refresh()
 		weight := t.firstWeight(n, expected)
-		if t.grant = t.budget.queue.TryAcquire(weight); t.grant == nil {
+		if t.grant = t.pool.queue.TryAcquire(weight); t.grant == nil {
 			return false
 		}
 		t.charged, t.kept = weight, weight/keptShare
 	}
-	t.held = n
+	t.noteServed(n)
 	return true
+}
+
+// noteServed records that the transfer has obtained n bytes from its pool.
+func (t *Transfer) noteServed(n int64) {
+	t.held = n
+	t.moving.Release()
+	t.pool.lastServed.Store(new(time.Now()))
 }
 
 // Hold waits until the transfer may hold n bytes in all. expected is what it will probably need in the end. That
@@ -119,10 +140,10 @@ func (t *Transfer) Hold(ctx context.Context, n, expected int64, timeout time.Dur
 	waitCtx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	defer close(done)
-	go t.budget.expire(cancel, timeout, done)
+	go t.pool.expire(cancel, timeout, done)
 	var err error
 	if t.grant != nil || t.Urgent {
-		err = t.grow(waitCtx, n, expected == 0)
+		err = t.grow(waitCtx, n, expected)
 		cancel()
 	} else {
 		err = t.acquire(waitCtx, t.firstWeight(n, expected))
@@ -130,7 +151,7 @@ func (t *Transfer) Hold(ctx context.Context, n, expected int64, timeout time.Dur
 	}
 	switch {
 	case err == nil:
-		t.held = n
+		t.noteServed(n)
 	case waitCtx.Err() != nil && ctx.Err() == nil:
 		return fault.New(fault.Overloaded,
 			"no memory became available for this request within %s: other large requests are using it", timeout)
@@ -139,15 +160,15 @@ func (t *Transfer) Hold(ctx context.Context, n, expected int64, timeout time.Dur
 }
 
 // expire calls cancel once a whole timeout has passed in which no transfer was ended, unless done is closed first.
-func (b *Budget) expire(cancel func(), timeout time.Duration, done <-chan struct{}) {
+func (p *pool) expire(cancel func(), timeout time.Duration, done <-chan struct{}) {
 	for range maxRenewals {
-		before := b.Ended()
+		before := p.ended.Load()
 		select {
 		case <-done:
 			return
 		case <-time.After(timeout):
 		}
-		if b.Ended() == before {
+		if p.ended.Load() == before {
 			break
 		}
 	}
@@ -155,58 +176,61 @@ func (b *Budget) expire(cancel func(), timeout time.Duration, done <-chan struct
 }
 
 func (t *Transfer) firstWeight(n, expected int64) int64 {
-	return max(n, min(expected, t.budget.capacity.Load()/aheadShare))
+	return max(n, min(expected, t.pool.budget.Size()/aheadShare))
 }
 
 func (t *Transfer) acquire(ctx context.Context, weight int64) (err error) {
-	if t.grant, err = t.budget.queue.Acquire(ctx, weight); err == nil {
+	if t.grant, err = t.pool.queue.Acquire(ctx, weight); err == nil {
 		t.charged, t.kept = weight, weight/keptShare
 	}
 	return err
 }
 
-// tryGrow raises the charge to n if there is room. It passes the waiters, because a transfer that has begun frees its
-// memory only by finishing.
-func (t *Transfer) tryGrow(n int64, last bool) bool {
-	t.budget.mu.Lock()
-	defer t.budget.mu.Unlock()
-	stats := t.budget.Stats()
-	if !last {
-		stats.Used += t.budget.headroom()
+// tryGrow raises the charge to at least n if there is room. It passes the waiters, because a transfer that has begun
+// frees its memory only by finishing.
+func (t *Transfer) tryGrow(n, expected int64) bool {
+	p := t.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.resize()
+	used := p.queue.Stats().Used - t.charged + n
+	if expected > 0 {
+		used += p.headroom()
 	}
-	if t.overdraft == nil && stats.Used-t.charged+n > stats.Capacity {
+	switch whole := max(n, expected); {
+	case t.overdraft != nil || used <= p.capacity:
+		t.charge(n)
+	case t.grant != nil && t.grant.TryGrowInSpare(whole):
+		t.charged = whole
+	default:
 		return false
 	}
-	t.charge(n)
 	return true
 }
 
-// grow waits for room or for the overdraft, and raises the charge to n.
-func (t *Transfer) grow(ctx context.Context, n int64, last bool) error {
-	b := t.budget
-	overdraft := &b.overdraft
+// grow waits for room or for the overdraft, and raises the charge to at least n.
+func (t *Transfer) grow(ctx context.Context, n, expected int64) error {
+	p := t.pool
+	overdraft := &p.overdraft
 	if t.Urgent {
-		overdraft = &b.urgentOverdraft
+		overdraft = &p.urgentOverdraft
 	}
-	var missing int64
-	if last {
-		missing = n - t.charged
-	}
-	b.want(1, missing)
-	defer b.want(-1, -missing)
+	wait := &growth{missing: n - t.charged, last: expected == 0}
+	p.beginGrowth(wait)
+	defer p.endGrowth(wait)
 	claim := overdraft.claim(t.arrival)
 	defer func() {
 		if t.overdraft == nil {
 			claim.release()
 		}
 	}()
-	retry := time.NewTicker(b.stall / stallLooks)
+	retry := time.NewTicker(p.budget.lookInterval())
 	defer retry.Stop()
-	for !t.tryGrow(n, last) {
+	for !t.tryGrow(n, expected) {
 		select {
 		case <-claim.granted:
 			t.overdraft = claim
-		case <-b.freed:
+		case <-p.freed:
 		case <-retry.C:
 		case <-ctx.Done():
 			return fault.New(fault.Overloaded, "the request was canceled while it waited for memory")
@@ -227,9 +251,10 @@ func (t *Transfer) Yield() {
 func (t *Transfer) Release() {
 	if t.grant != nil {
 		t.grant.Release()
-		t.budget.wake()
+		t.pool.wake()
 	}
 	t.grant, t.charged, t.held = nil, 0, 0
+	t.moving.Release()
 	t.Yield()
 	if t.stopWait != nil {
 		t.stopWait()
@@ -267,9 +292,9 @@ func (t *Transfer) await(f func() (int, error)) (n int, err error) {
 	if t.ended {
 		return 0, t.errEnded()
 	}
-	t.budget.block(t)
+	t.pool.block(t)
 	defer func() {
-		t.budget.unblock(t)
+		t.pool.unblock(t)
 		if t.ended {
 			err = t.errEnded()
 		}
@@ -282,5 +307,5 @@ func (t *Transfer) Ended() bool { return t.ended }
 
 func (t *Transfer) errEnded() error {
 	return fault.New(fault.Overloaded,
-		"the transfer has stalled for %s, and other requests need its memory: send the request again", t.budget.stall)
+		"the transfer has stalled for %s, and other requests need its memory: send the request again", t.pool.budget.stall)
 }

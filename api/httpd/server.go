@@ -21,12 +21,24 @@ const (
 	maxStreams    = 250              // the number of concurrent HTTP/2 requests on a connection
 )
 
-// streamWindow returns the flow-control window of an HTTP/2 request. The body of a request that waits for memory
-// fills that window. The window therefore follows the memory limit, so that the windows of a full queue take about a
-// quarter of the memory.
+// streamWindow returns the flow-control window of an HTTP/2 request. An upload advances by one window per round trip,
+// so the smallest window carries 15 MB in about ten seconds at 150 ms. The body of a waiting request fills its window,
+// so a larger window is used only if a thousand of them fit into a quarter of the memory.
 func streamWindow() int {
-	const smallest, largest, share = 64 << 10, 1 << 20, 64 << 10
+	const smallest, largest, share = 256 << 10, 1 << 20, 4 << 10
 	return int(min(max(resources.HeapLimit()/share, smallest), largest))
+}
+
+// windowKey is the context key for the stream window of a request's server.
+type windowKey struct{}
+
+// Window returns how many bytes of the body of r the server buffers while the handler does not read it.
+func Window(r *http.Request) int64 {
+	if r.ProtoMajor < 2 {
+		return 0 // The data stays in the kernel.
+	}
+	window, _ := r.Context().Value(windowKey{}).(int)
+	return int64(window)
 }
 
 // Config holds the settings of a Server.
@@ -62,13 +74,16 @@ func New(cfg Config) *Server {
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
 	limiter := &limiter{maxClients: cfg.MaxConns, maxSpare: cfg.SpareConns}
+	window := streamWindow()
 	return &Server{limiter: limiter, errorResponse: cfg.ErrorResponse, http: &http.Server{
 		Protocols: protocols,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:      maxStreams,
-			MaxReceiveBufferPerStream: streamWindow(),
+			MaxReceiveBufferPerStream: window,
 			// The window of the connection covers all streams, so that waiting requests do not hold up the others.
-			MaxReceiveBufferPerConnection: maxStreams * streamWindow(),
+			// net/http documents a limit of 4 MiB, which 16 waiting uploads would use up, but accepts what HTTP/2
+			// allows. TestWindows fails with a version of Go that enforces the limit.
+			MaxReceiveBufferPerConnection: maxStreams * window,
 		},
 		Handler:           cfg.Handler,
 		ReadHeaderTimeout: headerTimeout,
@@ -78,6 +93,9 @@ func New(cfg Config) *Server {
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 		ConnState: func(c net.Conn, state http.ConnState) {
 			limiter.setState(c.(*conn).slot, state)
+		},
+		BaseContext: func(net.Listener) context.Context {
+			return context.WithValue(context.Background(), windowKey{}, window)
 		},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, slotKey{}, c.(*conn).slot)

@@ -3,12 +3,15 @@ package httpd
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
+	"runtime/debug"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -215,5 +218,48 @@ func TestReadsDoNotAllocate(t *testing.T) {
 	})
 	if allocs > 0 {
 		t.Errorf("a read allocates %v times", allocs)
+	}
+}
+
+// TestWindows checks the flow-control windows that a small node announces over HTTP/2. It is not parallel, because it
+// sets the memory limit of the process.
+func TestWindows(t *testing.T) {
+	const (
+		preface                = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+		settings, windowUpdate = 4, 8 // types of frames
+		initialWindowSetting   = 4
+		defaultWindow          = 1<<16 - 1
+		upload, roundTrips     = 15_000_000, 60
+	)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(128 << 20))
+	c := newFixture(t, 0, 1).dial()
+	io.WriteString(c, preface)
+	read := func(n int) []byte {
+		b := make([]byte, n)
+		if _, err := io.ReadFull(c.r, b); err != nil {
+			t.Fatalf("the server has not announced its windows: %v", err)
+		}
+		return b
+	}
+	var stream, connection uint32
+	for connection == 0 {
+		header := read(9)
+		payload := read(int(binary.BigEndian.Uint32(header) >> 8))
+		switch header[3] {
+		case settings:
+			for setting := range slices.Chunk(payload, 6) {
+				if binary.BigEndian.Uint16(setting) == initialWindowSetting {
+					stream = binary.BigEndian.Uint32(setting[2:])
+				}
+			}
+		case windowUpdate:
+			connection = defaultWindow + binary.BigEndian.Uint32(payload)
+		}
+	}
+	if stream*roundTrips < upload {
+		t.Errorf("with a window of %d bytes, an upload of 15 MB takes more than %d round trips", stream, roundTrips)
+	}
+	if connection < maxStreams*stream {
+		t.Errorf("the connection's window of %d bytes does not cover %d streams of %d bytes", connection, maxStreams, stream)
 	}
 }

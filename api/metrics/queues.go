@@ -32,7 +32,7 @@ func (c queueCollector) Collect(ch chan<- prometheus.Metric) {
 	out.gauge("kissvdb_request_memory_limit_bytes", float64(memory.Capacity),
 		"Memory budget for large request bodies, responses and the buffers of streams.")
 	out.counter("kissvdb_stalled_transfers_ended_total", float64(c.memory.Ended()),
-		"Number of transfers that were ended because their client stalled while the memory budget was used up.")
+		"Number of transfers that were ended because their client stalled while others needed the memory.")
 	for name, q := range queues {
 		out.gauge("kissvdb_requests_waiting", float64(q.Waiting),
 			"Number of requests that wait for their admission, by queue.", "queue", name)
