@@ -1,13 +1,18 @@
 package api
 
 import (
+	"fmt"
 	"regexp"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 func TestMetrics(t *testing.T) {
@@ -44,6 +49,40 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("%d routes have a histogram, 3 were called", n)
 	}
 	lintMetrics(t, a.body)
+}
+
+// TestNoSpaceMetric checks that kissvdb_no_space agrees with the refusal of writes, however full the heap is.
+func TestNoSpaceMetric(t *testing.T) {
+	t.Parallel()
+	const ample = 10 << 30
+	var disk, memory atomic.Uint64
+	disk.Store(ample)
+	memory.Store(ample)
+	f := newFixtureOn(t, openNodeWithHooks(t, node.Config{Dir: t.TempDir()}, node.Hooks{
+		FreeSpace: func(string) (uint64, error) { return disk.Load(), nil },
+		Memory:    func() (live, limit uint64) { return memory.Load() / 4 * 3, memory.Load() },
+	}), nil)
+	short := regexp.MustCompile(`kissvdb_no_space{resource="(\w+)"} 1`)
+	expect := func(want string, status int) {
+		t.Helper()
+		testenv.WaitFor(t, func() error {
+			var got string
+			for _, match := range short.FindAllStringSubmatch(f.get("/v1/metrics").body, -1) {
+				got += match[1]
+			}
+			if a := f.put("/v1/state/k", `{"value":1}`); got != want || a.status != status {
+				return fmt.Errorf("%q is short and a write gets %d, want %q and %d", got, a.status, want, status)
+			}
+			return nil
+		})
+	}
+	f.putDirectly("large", valueOfSize(1e6))
+	memory.Store(1 << 20)
+	expect("memory", 507)
+	memory.Store(ample)
+	expect("", 200)
+	disk.Store(200 << 20)
+	expect("disk", 507)
 }
 
 func lintMetrics(t *testing.T, text string) {

@@ -25,6 +25,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 	c.collectStores(out)
 	c.collectLog(out)
 	c.collectHealth(out)
+	c.collectSpace(out)
 	c.collectCaches(out)
 	c.collectCluster(out)
 }
@@ -114,6 +115,14 @@ func (c nodeCollector) collectHealth(out samples) {
 		"Clock offset of this machine from most voters, or from the other of two voters. Negative if it is behind.")
 	out.gauge("kissvdb_store_time_behind_seconds", skew.Store.Seconds(),
 		"Lag of the store's time behind the clock of this machine. Negative if the store's time is ahead.")
+}
+
+func (c nodeCollector) collectSpace(out samples) {
+	for name, short := range c.node.Reserves.Shortages() {
+		out.gauge("kissvdb_no_space", boolValue(short),
+			"1 if the resource of this node has no room for writes that make the store larger, otherwise 0.",
+			"resource", name)
+	}
 	r := c.node.Reserves.Resources()
 	out.gauge("kissvdb_disk_free_bytes", float64(r.DiskFree),
 		"Free space on the disk of the data directory, or 0 without a data directory.")

@@ -46,13 +46,11 @@ groups:
           description: Run kissvdb status. It says what keeps the nodes from electing a leader.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#lost-majority
       - alert: KissVDBNoSpace
-        expr: |
-          kissvdb_disk_free_bytes < kissvdb_disk_reserve_bytes
-            or kissvdb_memory_live_bytes > 0.7 * (kissvdb_memory_limit_bytes > 0)
+        expr: kissvdb_no_space == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has no space for more data"
+          summary: "{{ $labels.instance }} has no space for more data ({{ $labels.resource }})"
           description: Delete data, or give the node a larger disk or more memory. Reads and deletes still work.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#full-disk-or-memory
       - alert: KissVDBDataDiffers
@@ -147,17 +145,17 @@ groups:
       # Action is needed soon.
       - alert: KissVDBDiskLow
         expr: |
-          kissvdb_disk_free_bytes < 2 * kissvdb_disk_reserve_bytes
+          max without (check) (kissvdb_warning{check="disk"}) == 1
             or predict_linear(kissvdb_disk_free_bytes[6h], 24 * 3600) < kissvdb_disk_reserve_bytes
               and kissvdb_disk_free_bytes < 0.3 * kissvdb_disk_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} is almost full, or will be within a day
-          description: Delete data or enlarge the disk. Writes fail once it is full.
+          summary: A disk of {{ $labels.instance }} is short of space, or will be full within a day
+          description: Run kissvdb status. It says if a vacuum or a snapshot does not fit. Delete data or enlarge the disk. Writes fail once it is full.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/EMERGENCIES.md#full-disk-or-memory
       - alert: KissVDBMemoryLow
-        expr: kissvdb_memory_live_bytes > 0.6 * (kissvdb_memory_limit_bytes > 0)
+        expr: kissvdb_warning{check="memory"} == 1
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -114,6 +114,8 @@ tests:
       - {series: 'kissvdb_build_info{job="a"}', values: 1x600}
       - {series: 'kissvdb_disk_reserve_bytes{job="a", instance="full"}', values: 268435456x600}
       - {series: 'kissvdb_disk_free_bytes{job="a", instance="full"}', values: 90000000000x99 500000000x99 200000000x400}
+      - {series: 'kissvdb_warning{job="a", instance="full", check="disk"}', values: 0x99 1x500}
+      - {series: 'kissvdb_no_space{job="a", instance="full", resource="disk"}', values: 0x199 1x400}
       - {series: 'kissvdb_disk_bytes{job="a", instance="full"}', values: 100000000000x600}
       - {series: 'kissvdb_disk_reserve_bytes{job="a", instance="filling"}', values: 268435456x600}
       - {series: 'kissvdb_disk_free_bytes{job="a", instance="filling"}', values: 28000000000-20000000x600} # 28 GB, and 29 GB less per day
@@ -123,6 +125,8 @@ tests:
       - {series: 'kissvdb_disk_bytes{job="a", instance="busy"}', values: 100000000000x600}
       - {series: 'kissvdb_memory_limit_bytes{job="a", instance="memory"}', values: 1000x600}
       - {series: 'kissvdb_memory_live_bytes{job="a", instance="memory"}', values: 500x299 650x99 750x200}
+      - {series: 'kissvdb_warning{job="a", instance="memory", check="memory"}', values: 0x299 1x300}
+      - {series: 'kissvdb_no_space{job="a", instance="memory", resource="memory"}', values: 0x399 1x200}
       - {series: 'kissvdb_memory_limit_bytes{job="a", instance="no limit"}', values: 0x600}
       - {series: 'kissvdb_memory_live_bytes{job="a", instance="no limit"}', values: 650x600}
       - {series: 'kissvdb_disk_free_bytes{job="a", instance="no limit"}', values: 0x600}
@@ -135,6 +139,21 @@ tests:
       - eval_time: 450m
         expr: count by (alertname) (ALERTS{alertstate="firing", instance=~"memory|busy|no limit"})
         exp_samples: [{labels: '{alertname="KissVDBMemoryLow"}', value: 1}, {labels: '{alertname="KissVDBNoSpace"}', value: 1}]
+
+  - name: the node decides whether it lacks space
+    interval: 1m
+    input_series:
+      - {series: 'kissvdb_build_info{job="a", instance="i1"}', values: 1x60}
+      - {series: 'kissvdb_memory_limit_bytes{job="a", instance="i1"}', values: 1000x60}
+      - {series: 'kissvdb_memory_live_bytes{job="a", instance="i1"}', values: 750x60} # not all of it is data
+      - {series: 'kissvdb_warning{job="a", instance="i1", check="memory"}', values: 0x60}
+      - {series: 'kissvdb_no_space{job="a", instance="i1", resource="memory"}', values: 0x60}
+      - {series: 'kissvdb_disk_reserve_bytes{job="a", instance="i1"}', values: 268435456x60}
+      - {series: 'kissvdb_disk_free_bytes{job="a", instance="i1"}', values: 5000000000x60}
+      - {series: 'kissvdb_warning{job="a", instance="i1", check="disk"}', values: 0x29 1x30} # a vacuum would not fit
+    promql_expr_test:
+      - {eval_time: 25m, expr: 'ALERTS{alertstate="firing"}'}
+      - {eval_time: 50m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBDiskLow"}', value: 1}]}
 
   - name: data and backup
     interval: 1m
@@ -159,7 +178,7 @@ tests:
       - {series: 'kissvdb_build_info{job="a", instance="i1"}', values: 1x200}
       - {series: 'kissvdb_clock_ahead_seconds{job="a", instance="i1"}', values: 0x9 -3x20 0x170}
       - {series: 'kissvdb_store_time_behind_seconds{job="a", instance="i1"}', values: 0x39 90x50 0x120}
-      - {series: 'kissvdb_warning{job="a", instance="i1", check="disk"}', values: 1x200} # has an alert of its own
+      - {series: 'kissvdb_warning{job="a", instance="i1", check="files"}', values: 1x200} # has an alert of its own
       - {series: 'kissvdb_warning{job="a", instance="i1", check="member"}', values: 0x99 1x20 0x80}
       - {series: 'kissvdb_warning{job="a", instance="i1", check="voters"}', values: _x29 1x10 stale}
       - {series: 'process_open_fds{job="a", instance="i1"}', values: 10x129 80x20 10x50}

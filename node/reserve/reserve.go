@@ -232,6 +232,16 @@ func (r *Reserves) Resources() Resources {
 	return Resources{DiskFree: free, DiskTotal: total, DiskReserve: reserve, MemoryLive: live, MemoryLimit: limit}
 }
 
+// Shortages reports for each resource of this node whether it has no room for more data. These are the verdicts from
+// which the cluster decides to refuse writes. The keys are the names that the metrics use.
+func (r *Reserves) Shortages() map[string]bool {
+	return map[string]bool{
+		"disk":     r.cfg.Disk.State() == space.Low,
+		"sql_disk": r.cfg.Store.SQL().Volume().Low(),
+		"memory":   r.cfg.Memory.Shortage() != "",
+	}
+}
+
 // MemoryParts returns the memory use of each component at the last measurement. The caller must not modify the
 // map.
 func (r *Reserves) MemoryParts() MemoryParts {
