@@ -53,7 +53,8 @@ func (d *Disk) Explain(sqlPath string, vacuumFits bool) string {
 		{name: "the Raft log", paths: []string{in("raft")}, advice: "delete data or lower RAFT_LOG_MAX_BYTES"},
 		{name: "the data from before a rebuild", paths: halted, advice: "move the directories halted-* elsewhere"},
 	}
-	other := diskPart{name: "other files", advice: "remove other files", bytes: int64(d.total.Load()) - d.Free()}
+	used := int64(d.total.Load()) - d.Free() - withheldSpace(d.dir)
+	other := diskPart{name: "other files", advice: "remove other files", bytes: used}
 	seen := map[uint64]bool{}
 	other.bytes -= allocatedUnder(in(spareFile), seen)
 	for i := range parts {
