@@ -53,7 +53,9 @@ func (h *backupHandlers) send(w *response, r *request, write func(io.Writer, arc
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(h.policy.draining, cancel)()
+	resume := h.policy.suspendDeadline(w)
 	b, err := take(ctx)
+	resume()
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,13 @@ type streamPolicy struct {
 	writeTimeout time.Duration
 }
 
+// suspendDeadline lifts the write deadline while a download is prepared, until resume is called. Over HTTP/2, an
+// expired deadline resets the stream even if nothing is being written.
+func (p streamPolicy) suspendDeadline(w *response) (resume func()) {
+	w.setWriteDeadline(time.Time{})
+	return func() { w.setWriteDeadline(time.Now().Add(p.writeTimeout)) }
+}
+
 // download streams a body of any length, which the write callback produces. After an error, the handler
 // must abort the connection, so that the client notices that the body is incomplete.
 func (p streamPolicy) download(w *response, r *request, contentType []string, write func(io.Writer) error) error {
@@ -23,12 +30,13 @@ func (p streamPolicy) download(w *response, r *request, contentType []string, wr
 	if r.Method == http.MethodHead {
 		return nil
 	}
+	w.setWriteDeadline(time.Time{})
 	defer w.setWriteDeadline(time.Time{})
 	defer afterDone(p.draining, w.interrupt)()
 	return write(deadlineWriter{w, p})
 }
 
-// deadlineWriter extends the write deadline before each write.
+// deadlineWriter gives each write a deadline. The time between two writes is not limited.
 type deadlineWriter struct {
 	w      *response
 	policy streamPolicy
@@ -36,10 +44,12 @@ type deadlineWriter struct {
 
 // Write implements io.Writer.
 func (d deadlineWriter) Write(b []byte) (int, error) {
+	d.w.setWriteDeadline(time.Now().Add(d.policy.writeTimeout))
+	defer d.w.setWriteDeadline(time.Time{})
+	// This check comes second, because the deadline may have replaced the short deadline of a draining server.
 	if err := d.policy.draining.Err(); err != nil {
 		return 0, err
 	}
-	d.w.setWriteDeadline(time.Now().Add(d.policy.writeTimeout))
 	return d.w.Write(b)
 }
 

@@ -60,9 +60,9 @@ func (h *profileHandler) get(w *response, r *request) error {
 		}
 	case r.Method == http.MethodHead && (name == "profile" || name == "trace"):
 	case name == "profile":
-		err = h.record(r, seconds, func() error { return pprof.StartCPUProfile(&profile) }, pprof.StopCPUProfile)
+		err = h.record(w, r, seconds, func() error { return pprof.StartCPUProfile(&profile) }, pprof.StopCPUProfile)
 	case name == "trace":
-		err = h.record(r, seconds, func() error { return trace.Start(&profile) }, trace.Stop)
+		err = h.record(w, r, seconds, func() error { return trace.Start(&profile) }, trace.Stop)
 	default:
 		return fault.New(fault.NotFound, "there is no profile of this name: /debug/pprof/ lists them")
 	}
@@ -84,7 +84,9 @@ func (h *profileHandler) get(w *response, r *request) error {
 
 // record calls start, waits for the given number of seconds, and calls stop. It stops early if the client
 // disconnects or the server drains.
-func (h *profileHandler) record(r *request, seconds uint64, start func() error, stop func()) error {
+func (h *profileHandler) record(w *response, r *request, seconds uint64, start func() error, stop func()) error {
+	resume := h.policy.suspendDeadline(w)
+	defer resume()
 	if err := start(); err != nil {
 		return fault.New(fault.Overloaded, "another recording is running: %v", err)
 	}

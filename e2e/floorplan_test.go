@@ -224,7 +224,7 @@ var floorPlan = map[string][]string{
 // testImports lists what the tests of a package may import in addition. All may import
 // internal/testenv.
 var testImports = map[string][]string{
-	"api":                  {"fsm/sqlite", "fsm/sqlite/syntax"},
+	"api":                  {"fsm/sqlite", "fsm/sqlite/syntax", "replication/failpoint"},
 	"api/client":           {"internal/fault", "internal/ports"},
 	"api/coding":           {"api/wire", "internal/fault"},
 	"api/hrana":            {"node/nodetest"},
@@ -234,7 +234,7 @@ var testImports = map[string][]string{
 	"e2e": {
 		"api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
 		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/durable", "internal/fault", "internal/task",
-		"node/integrity", "node/offline",
+		"node/archive", "node/integrity", "node/offline",
 		"replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e"},
