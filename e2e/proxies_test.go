@@ -95,6 +95,13 @@ func TestProxies(t *testing.T) {
 			t.Run("events at once", func(t *testing.T) { testEventsUnbuffered(t, p) })
 			t.Run("pages", func(t *testing.T) { testProxiedPages(t, p) })
 			t.Run("overload", func(t *testing.T) { testOverloadPasses(t, c, kind.name) })
+			t.Run("backups", func(t *testing.T) { testProxiedBackups(t, p) })
+			if kind.name != "varnish" {
+				t.Run("caller leaves", func(t *testing.T) { testCallerLeaves(t, c, kind.name) })
+			}
+			if kind.name == "nginx" {
+				t.Run("body limit", func(t *testing.T) { testBodyLimit(t, c, kind.name) })
+			}
 			if kind.repeats > 0 {
 				t.Run("lost answers", func(t *testing.T) { testLostResponses(t, c, kind.name, kind.repeats) })
 			}

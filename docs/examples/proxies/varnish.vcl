@@ -33,6 +33,9 @@ sub vcl_init {
 sub vcl_recv {
     set req.backend_hint = nodes.backend();
     set req.url = regsub(req.url, "^/kiss/", "/");
+    if (req.url ~ "^/v1/backup([?]|$)") {
+        return (pipe);                  # otherwise a slow download stays whole in memory
+    }
     if (req.method != "GET" && req.method != "HEAD") {
         if (!req.http.Idempotency-Key) {
             set req.http.Idempotency-Key = std.random(0, 1000000000) + "-" + now + "-" + req.xid;
