@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"strings"
@@ -91,6 +92,8 @@ func TestShell(t *testing.T) {
 	enter("SELECT * FROM t;\r", "a  b\r\n1  one\r\n2  "+strings.Repeat("x", 56)+"…\r\n")
 	enter("", "sql> ")
 	enter("WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n;\r", "\n")
+	// The line editor echoes the newline before it lets the terminal turn Ctrl-C into a signal again.
+	awaitRunningQuery(t, port)
 	enter("\x03", "sql> ")
 	enter("SELECT * FROM u;\r", "no such table: u")
 	if strings.Contains(screen.String(), "canceled") {
@@ -115,4 +118,18 @@ func TestShell(t *testing.T) {
 		t.Error(err)
 	}
 	count("2")
+}
+
+// awaitRunningQuery waits until the node on the given port runs an SQL query.
+func awaitRunningQuery(t *testing.T, port string) {
+	t.Helper()
+	testenv.Eventually(t, "the query runs", func() bool {
+		res, err := http.Get("http://127.0.0.1:" + port + "/v1/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		metrics, err := io.ReadAll(res.Body)
+		return err == nil && strings.Contains(string(metrics), "\nkissvdb_sql_queries_running 1\n")
+	})
 }
