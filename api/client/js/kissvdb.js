@@ -1066,7 +1066,10 @@ class Route {
    * aborts when the caller's does, or when the request should be abandoned.
    * @type {(interval: number, deadline: number, failures?: number) => Connection}
    */
-  connect(interval, deadline, failures = 0) { return this.#watch(this.#choose(failures), interval, deadline); }
+  connect(interval, deadline, failures = 0) {
+    const readsLocally = this.#purpose === 'read' && this.#caller.options.consistency !== 'linearizable';
+    return this.#watch(this.#choose(failures), interval, deadline, readsLocally || this.#asksAboutNode);
+  }
 
   /** Does what `connect` does, for a stream. If a browser limits the connections, it chooses the healthy node with the
    *  fewest streams, so that other requests still get a connection.
@@ -1080,17 +1083,18 @@ class Route {
     }
     // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
     const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
-    return occupySocket(this.#watch(node, interval, Infinity));
+    return occupySocket(this.#watch(node, interval, Infinity, true));
   }
 
-  /** @type {(node: Node, interval: number, deadline: number) => Connection} */
-  #watch(node, interval, deadline) {
+  /** Watches a request. It is `local` if a node can answer it without a majority.
+   *  @type {(node: Node, interval: number, deadline: number, local: boolean) => Connection} */
+  #watch(node, interval, deadline, local) {
     const { nodes, options: { signal } } = this.#caller;
     nodes.measure();
     const controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
-      if (await this.#shouldAbandon(node, deadline)) controller.abort(abandonment(node));
+      if (await this.#shouldAbandon(node, deadline, local)) controller.abort(abandonment(node));
     }, interval);
     signal?.addEventListener('abort', stop);
     if (signal?.aborted) stop();
@@ -1116,8 +1120,9 @@ class Route {
   }
 
   /** Returns whether a node is unready or stale while another node is healthy, or is unready after the deadline.
-   *  @type {(node: Node, deadline: number) => Promise<boolean>} */
-  async #shouldAbandon(node, deadline) {
+   *  For a local request, any node that responds is also better than a silent one.
+   *  @type {(node: Node, deadline: number, local: boolean) => Promise<boolean>} */
+  async #shouldAbandon(node, deadline, local) {
     const { nodes } = this.#caller, responds = !this.#asksAboutNode || await nodes.ping(node);
     if (this.#asksAboutNode && responds && node.standing.stale) return false;
     const ready = responds && await nodes.ready(node);
@@ -1125,7 +1130,8 @@ class Route {
     else if (ready) return false;
     const { current } = nodes;
     if (current !== node && await nodes.healthy(current)) return true;
-    return await nodes.failOver(current) || (!ready && Date.now() > deadline);
+    if (await nodes.failOver(current) || (!ready && Date.now() > deadline)) return true;
+    return local && nodes.silentUnlikeCurrent(node);
   }
 
   /** Prepares the next attempt after `node` has turned out to be stale.
@@ -3035,6 +3041,15 @@ class Nodes {
   async #firstLive(nodes) {
     const probes = nodes.map(node => this.#probe(node, '/livez'));
     for (const [i, probe] of probes.entries()) if (await probe) return nodes[i];
+  }
+
+  /** Returns whether a node does not respond although the current node does.
+   *  @type {(node: Node) => Promise<boolean>} */
+  async silentUnlikeCurrent(node) {
+    const { current } = this;
+    if (current === node) return false;
+    await Promise.all([node.standing.silent || this.ping(node), this.ping(current)]);
+    return node.standing.silent && !current.standing.silent;
   }
 
   /** Returns whether a node is ready and not stale.

@@ -135,6 +135,17 @@ const tests = {
 
   'a stream leaves a frozen node': () => probesTimeOut.run(true, streamSurvives, node => { node.frozen = true; }),
 
+  'reads leave a frozen majority for the node that still responds': () => probesTimeOut.run(true, async () => {
+    const [n1, n2, n3] = await startNodes(3), db = new KissVDB(n1.url, { retry_ms: 2 * DEADLINE });
+    [n2.delay, n3.delay] = [50, 50]; // The client prefers n1.
+    await discover(db, n3);
+    [n1.frozen, n2.frozen, n3.ready] = [true, true, false];
+    const [value, status] = await Promise.all([reader(db), db.cluster()]);
+    deepEqual([value, status.node], ['n3', 'n3']);
+    n3.stale = true;
+    equal(await reader(db), 'n3');
+  }),
+
   async 'a view backs off while all nodes are stale, and survives'() {
     const [n1, n2] = await startNodes(2), views = new KissVDB(n1.url).view();
     [n1.stale, n2.stale] = [true, true];

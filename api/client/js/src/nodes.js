@@ -226,6 +226,15 @@ export class Nodes {
     for (const [i, probe] of probes.entries()) if (await probe) return nodes[i];
   }
 
+  /** Returns whether a node does not respond although the current node does.
+   *  @type {(node: Node) => Promise<boolean>} */
+  async silentUnlikeCurrent(node) {
+    const { current } = this;
+    if (current === node) return false;
+    await Promise.all([node.standing.silent || this.ping(node), this.ping(current)]);
+    return node.standing.silent && !current.standing.silent;
+  }
+
   /** Returns whether a node is ready and not stale.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   async healthy(node, timeout = this.#probeTimeout(node)) { return await this.ready(node, timeout) && !node.standing.stale; }
