@@ -152,6 +152,10 @@ func (s turnEndingSink) Flush() error {
 	return s.SQLSink.Flush()
 }
 
+// Linger blocks until the node needs something that the query holds, and returns the reason. The caller must then end
+// the query. If ctx ends first, Linger returns nil. It may be called concurrently with Stream and Close.
+func (r *Rows) Linger(ctx context.Context) error { return r.s.store().Linger(ctx, r.reader) }
+
 // Close releases the resources of the query.
 func (r *Rows) Close() {
 	r.reader.Close()

@@ -47,6 +47,8 @@ type checkpointer struct {
 	requests chan func()
 	early    atomic.Bool // set by Store.ShareGap until the next commit
 	draining atomic.Bool // true during drainWAL
+	// demands counts the attempts to empty the WAL for lack of disk space. Each ends the lingering streams.
+	demands atomic.Uint64
 
 	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
 	pages    int // the size after the last commit

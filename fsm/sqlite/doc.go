@@ -31,7 +31,7 @@
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
-//	reader.go, query.go, stream.go               queries, concurrent with writes
+//	reader.go, query.go, stream.go, linger.go    queries, concurrent with writes
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	readercache.go, memory.go                    the memory of read connections, and of the writer
 //	frozen.go, restore.go, digest.go             snapshots and checksums

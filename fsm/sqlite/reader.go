@@ -31,6 +31,8 @@ type readers struct {
 
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
+	// lingering offers the Readers that are in Store.Linger. It has no buffer, and receiving a Reader ends its stream.
+	lingering chan *Reader
 	// schemaChanges counts the commits that have changed the schema or the statistics of the planner.
 	schemaChanges atomic.Uint64
 
@@ -49,6 +51,7 @@ func newReaders(loc location, limit int) *readers {
 		location:   loc,
 		running:    make(chan struct{}, limit),
 		streams:    make(chan struct{}, maxStreams),
+		lingering:  make(chan *Reader),
 		pins:       map[*Pin]struct{}{},
 		cacheLimit: maxCacheLimit,
 	}
@@ -71,16 +74,17 @@ type Reader struct {
 	schemaChanges uint64
 	// schemaDue is true from Begin until loadSchema has succeeded.
 	schemaDue bool
+
+	hasPlace     atomic.Bool  // true while the reader counts in readers.streams
+	scratchBytes atomic.Int64 // the size of a stream's temporary files, as of its latest row
 }
 
 // Reader returns a connection for a query. It blocks while too many queries are running, and during the
 // checkpoint that restarts the WAL. The query of a client should call YieldQuery first.
 func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 	q := s.readers
-	select {
-	case q.running <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := q.awaitConnection(ctx); err != nil {
+		return nil, err
 	}
 	r := &Reader{readers: q, use: q.gaps.enter(ctx, useQuery)}
 	if err := r.connect(); err != nil {

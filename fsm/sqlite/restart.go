@@ -85,6 +85,7 @@ func (k *checkpointer) useGap(w *writer) error {
 // background checkpoint, but not for readers. The writer's transaction must be empty. An error is fatal.
 func (s *Store) emptyWAL() error {
 	k := s.checkpointer
+	k.demands.Add(1)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.truncate(s.w)
@@ -94,6 +95,7 @@ func (s *Store) emptyWAL() error {
 // up when ctx ends. The background checkpointer copies the pages, so that a commit or a rollback of the Lane need not
 // wait for the copy. Nothing is committed meanwhile, so readers that begin after the checkpoint do not use the WAL.
 func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
+	k.demands.Add(1)
 	k.draining.Store(true)
 	defer k.draining.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, roomPatience)

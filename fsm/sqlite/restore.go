@@ -187,6 +187,8 @@ func (x *Restore) Commit() error {
 		if err := s.replaceDatabase(x.replace); err != nil {
 			return fmt.Errorf("sqlite: restore: %w", err)
 		}
+	} else {
+		s.readers.invalidate() // Every snapshot ends the lingering streams, even if the database is kept.
 	}
 	s.at = x.at
 	if s.replayUntil <= s.at.entry {

@@ -44,11 +44,13 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	if err := r.loadSchema(); err != nil {
 		return err
 	}
-	select {
-	case r.readers.streams <- struct{}{}:
-		defer func() { <-r.readers.streams }()
-	default:
-		return r.collect(ctx, x, out)
+	defer r.leavePlace()
+	if !r.takeFreePlace() {
+		// Only a result that cannot be collected is worth the end of a lingering stream.
+		err := r.collect(ctx, x, out)
+		if !errors.Is(err, errStreams) || r.c == nil || ctx.Err() != nil || !r.takePlace() {
+			return err
+		}
 	}
 	left := queryBudget(ctx)
 	err := r.run(left, x, func(s *statement) error { return r.stream(left, s, out) })
@@ -96,6 +98,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 		if r.readers.walPages.Load()-startPages > maxPinnedPages {
 			return errWALPinned
 		}
+		r.scratchBytes.Store(c.scratch.used)
 		if out.Row(row) {
 			if err := out.Flush(); err != nil {
 				return err

@@ -1,0 +1,50 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestLingeringStreamYieldsWAL covers the needs for the WAL that arise although the disk is not nearly full.
+func TestLingeringStreamYieldsWAL(t *testing.T) {
+	for name, need := range map[string]func(context.Context, *Store) error{
+		"a committed statement lacks room": func(_ context.Context, s *Store) error { return s.emptyWAL() },
+		"a statement starts over": func(ctx context.Context, s *Store) error {
+			return s.checkpointer.drainWAL(ctx, s.w)
+		},
+		"the WAL is too long": func(_ context.Context, s *Store) error {
+			s.readers.walPages.Store(maxPinnedPages + 1)
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				s, err := Open(Config{Path: filepath.Join(t.TempDir(), "test.db"), Open: true})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer s.Close()
+				r, err := s.Reader(ctx)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer r.Close()
+				reason := make(chan error)
+				go func() { reason <- s.Linger(ctx, r) }()
+				synctest.Wait()
+				if err := need(ctx, s); err != nil {
+					t.Error(err)
+				}
+				if err := <-reason; !errors.Is(err, errSpaceNeeded) {
+					t.Errorf("Linger returns %v", err)
+				}
+			})
+		})
+	}
+}
