@@ -73,11 +73,15 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 	if err != nil {
 		return err
 	}
-	closeRows := sync.OnceFunc(rows.Close)
+	open, markClosed := context.WithCancel(context.Background())
+	closeRows := sync.OnceFunc(func() {
+		markClosed()
+		rows.Close()
+	})
 	defer closeRows()
 	w.fromCursor = true
 	w.setOffset(rows.Offset)
-	out := newRowStream(w, format, h.policy)
+	out := newRowStream(w, format, h.policy, demandWhile(open, rows.Linger))
 	defer out.close()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()

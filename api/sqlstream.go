@@ -25,7 +25,7 @@ func acceptsNDJSON(header http.Header) bool {
 
 // rowStream sends the rows of a query as they are found, one per line.
 type rowStream struct {
-	policy streamPolicy
+	pauses *pauseWatch
 	format rowFormat
 	names  [][]byte
 	// started is true once a row has been produced, after which the response header may have been sent.
@@ -40,12 +40,14 @@ type rowStream struct {
 	err      error // the first error from writing to the client
 }
 
-// newRowStream sets the headers of w. The caller must close the stream.
-func newRowStream(w *response, format rowFormat, policy streamPolicy) *rowStream {
+// newRowStream sets the headers of w. The demands are those for what the stream holds apart from the slot of its
+// token. The caller must close the stream.
+func newRowStream(w *response, format rowFormat, policy streamPolicy, demands ...demand) *rowStream {
 	w.streaming = true
 	w.Header()["Content-Type"] = ndjsonType
 	w.Header()["X-Accel-Buffering"] = noBuffering
-	s := &rowStream{policy: policy, format: format, w: w}
+	demands = append(demands, w.meter.awaitRival)
+	s := &rowStream{pauses: policy.watchPauses(w, demands...), format: format, w: w}
 	s.timer = time.AfterFunc(time.Hour, s.flushPending)
 	return s
 }
@@ -114,13 +116,18 @@ func (s *rowStream) flushLocked() {
 	if s.err != nil || len(s.buf) == 0 {
 		return
 	}
-	if s.policy.draining.Err() == nil {
-		s.w.setWriteDeadline(time.Now().Add(s.policy.writeTimeout))
-	}
-	if _, s.err = s.w.Write(s.buf); s.err == nil {
-		s.err = s.w.flush()
+	if s.err = s.pauses.during(s.send); s.err == nil {
+		s.err = s.w.meter.flushed() // A wait for the token's rate is not a pause of the client.
 	}
 	s.buf = s.buf[:0]
+}
+
+// send passes the buffered lines to the connection.
+func (s *rowStream) send() error {
+	if _, err := s.w.Write(s.buf); err != nil {
+		return err
+	}
+	return s.w.watched(http.NewResponseController(s.w.ResponseWriter).Flush)
 }
 
 // close stops the timer and detaches the stream from the response.
@@ -128,6 +135,8 @@ func (s *rowStream) close() {
 	s.timer.Stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.w.setWriteDeadline(time.Time{})
+	if s.err == nil {
+		s.pauses.policy.limitLastWrite(s.w)
+	}
 	s.w = nil
 }

@@ -77,6 +77,8 @@ type queue struct {
 	turns *semaphore.Weighted
 	// users counts the callers that hold the semaphore or wait for it. It is guarded by Limiter.mu.
 	users int
+	// ceding counts the holders that are about to leave; see Limiter.Cede. It is guarded by Limiter.mu.
+	ceding int
 }
 
 // Enter blocks until the bearer of t has a free slot in pool p. The caller must call leave to release the
@@ -111,6 +113,23 @@ func (l *Limiter) enter(ctx context.Context, id poolID) (leave func(), err error
 		q.turns.Release(1)
 		l.leaveQueue(id, q)
 	}, nil
+}
+
+// Cede reports whether a holder of a slot in pool p should give it up, because a caller waits for which no other
+// holder is leaving. If so, the holder must release its slot soon, and call left afterwards.
+func (l *Limiter) Cede(t *Token, p Pool) (left func(), ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q := l.queues[poolID{accountID(t.Bearer()), p}]
+	if q == nil || int64(q.users-q.ceding) <= p.size() {
+		return nil, false
+	}
+	q.ceding++
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		q.ceding--
+	}, true
 }
 
 func (l *Limiter) joinQueue(id poolID) *queue {
