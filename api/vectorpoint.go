@@ -61,7 +61,7 @@ func (h *pointHandlers) list(w *response, r *request) error {
 		return err
 	}
 	w.setOffset(offset)
-	err = h.policy.download(w, r, ndjsonType, func(body io.Writer) error {
+	err = h.policy.downloadRows(w, r, func(body io.Writer) error {
 		out := bufio.NewWriterSize(body, chunkSize)
 		for _, id := range ids {
 			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{Scope: r.level.Scope, Continues: true})
