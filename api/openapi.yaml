@@ -2064,7 +2064,9 @@ paths:
         limited to 64 MiB.
 
         An NDJSON query fails with `overloaded` if 4 GiB are written to the database
-        while it runs. The connection is closed if the client reads nothing for two minutes.
+        while it runs. A client may read nothing for two minutes, and then for up to another hour. In that hour, the response
+        is cut off if another query needs its place, if the node needs the disk space that it holds, or if the node installs a
+        snapshot or stops.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
