@@ -15,10 +15,15 @@ func (p streamPolicy) downloadRows(w *response, r *request, write func(io.Writer
 	}
 	body := pausingWriter{w, p.watchPauses(w)}
 	defer afterDone(p.draining, w.interrupt)()
-	if err := write(body); err != nil {
+	err := write(body)
+	if err == nil {
+		err = body.pauses.during(w.flushRows)
+	}
+	if err != nil {
 		w.interrupt()
 		return err
 	}
+	p.awaitLastRows(w, r)
 	p.limitLastWrite(w)
 	return nil
 }

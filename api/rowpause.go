@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/budget"
+	"github.com/kissvdb/kissvdb/api/httpd"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -60,6 +62,18 @@ func (p streamPolicy) watchPauses(w *response, demands ...demand) *pauseWatch {
 	return &pauseWatch{policy: p, client: w, demands: demands, log: w.log, requestID: w.requestID}
 }
 
+// awaitLastRows keeps the connection open while the client pauses before rows that are already flushed. It first frees
+// all that the request holds, so that nobody waits for it.
+func (p streamPolicy) awaitLastRows(w *response, r *request) {
+	r.body.buf = nil
+	w.transfer.Release()
+	w.meter.release()
+	ctx, cancel := context.WithTimeout(r.Context(), p.writeTimeout+extraPause)
+	defer cancel()
+	defer context.AfterFunc(p.draining, cancel)()
+	httpd.AwaitSent(ctx, r.Request)
+}
+
 // limitLastWrite sets the deadline for the end of the response, which net/http writes after the handler has returned.
 func (p streamPolicy) limitLastWrite(w *response) {
 	if p.draining.Err() != nil {
@@ -67,6 +81,11 @@ func (p streamPolicy) limitLastWrite(w *response) {
 		return
 	}
 	w.setWriteDeadline(time.Now().Add(p.writeTimeout + extraPause))
+}
+
+// flushRows is like flush, but blocks only on the client, and never on the rate of its token.
+func (w *response) flushRows() error {
+	return w.watched(http.NewResponseController(w.ResponseWriter).Flush)
 }
 
 // during calls write, which may block on the client. After an error, the response must be aborted.

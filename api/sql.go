@@ -54,7 +54,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 		return err
 	}
 	if lines {
-		return h.sendRows(w, offset, &res, body.rowFormat)
+		return h.sendRows(w, r, offset, &res, body.rowFormat)
 	}
 	rows := &sqlRows{&res, body.rowFormat}
 	if body.Arrays {
@@ -105,11 +105,11 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		w.log.Debug("row stream aborted", "request_id", w.requestID, "cause", err)
 		panic(http.ErrAbortHandler)
 	}
-	return out.end()
+	return out.end(r)
 }
 
 // sendRows sends a complete result in the format of streamRows.
-func (h *sqlHandlers) sendRows(w *response, offset uint64, res *record.SQLResult, format rowFormat) error {
+func (h *sqlHandlers) sendRows(w *response, r *request, offset uint64, res *record.SQLResult, format rowFormat) error {
 	if err := w.reserve((&sqlRows{res, format}).footprint()); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (h *sqlHandlers) sendRows(w *response, offset uint64, res *record.SQLResult
 			panic(http.ErrAbortHandler)
 		}
 	}
-	return out.end()
+	return out.end(r)
 }
 
 func (h *sqlHandlers) exec(w *response, r *request) error {

@@ -89,14 +89,19 @@ func (s *rowStream) Flush() error {
 
 // end sends the remaining lines. If the whole result is short, end writes it without a flush, so that net/http
 // can send the complete response in one packet.
-func (s *rowStream) end() error {
+func (s *rowStream) end(r *request) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.w.status == 0 && len(s.buf) <= maxAutoLength {
 		_, s.err = s.w.Write(s.buf)
-		s.buf = s.buf[:0]
+		s.buf = nil
+		return s.err
 	}
 	s.flushLocked()
+	s.buf = nil
+	if s.err == nil {
+		s.pauses.policy.awaitLastRows(s.w, r)
+	}
 	return s.err
 }
 
@@ -127,7 +132,7 @@ func (s *rowStream) send() error {
 	if _, err := s.w.Write(s.buf); err != nil {
 		return err
 	}
-	return s.w.watched(http.NewResponseController(s.w.ResponseWriter).Flush)
+	return s.w.flushRows()
 }
 
 // close stops the timer and detaches the stream from the response.
