@@ -49,8 +49,21 @@ func overBothVersions(t *testing.T, test func(*testing.T, *pauseFixture)) {
 	})
 }
 
-// request asks for lines, and reads none.
-func (f *pauseFixture) request(method, path, body string) *http.Response {
+// request asks for lines, and reads none. It asks again if a slow machine has made the token exceed its time.
+func (f *pauseFixture) request(method, path, body string) (res *http.Response) {
+	f.t.Helper()
+	testenv.Until(f.t, func() bool {
+		res = f.requestOnce(method, path, body)
+		if res.StatusCode != http.StatusTooManyRequests {
+			return true
+		}
+		res.Body.Close()
+		return false
+	})
+	return res
+}
+
+func (f *pauseFixture) requestOnce(method, path, body string) *http.Response {
 	f.t.Helper()
 	r, err := http.NewRequestWithContext(f.t.Context(), method, "http://"+f.addr+path, strings.NewReader(body))
 	if err != nil {
