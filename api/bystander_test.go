@@ -133,12 +133,13 @@ func TestRowLoopOutlivesLackOfMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer loop.Body.Close()
+	testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used > 0 })
 	for i, line := range []string{"PUT /v1/state/k", "POST /v1/sql/exec", "POST /v1/doc/c/find"} {
 		c := f.stall(strings.TrimSuffix(rawRequest(line, valueOfSize(1e6)), "}"))
-		testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used == int64(len(valueOfSize(1e6))) })
+		testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used > 1e6 })
 		f.demandAll([]budget.Kind{budget.Writes, budget.SQLWrites, budget.Reads}[i])
 		readAnswer(t, c).want(t, 503, "overloaded")
-		testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used == 0 })
+		testenv.Until(t, func() bool { return f.server.router.budget.Stats().Used < 1e6 })
 	}
 	body, err := io.ReadAll(loop.Body)
 	if lines := bytes.Count(body, []byte("\n")); err != nil || lines != 1+rows {

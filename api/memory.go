@@ -16,9 +16,6 @@ const (
 	smallTransfer = 16 << 10
 	// compressorBytes is the memory that the compression of a response takes.
 	compressorBytes = 1 << 20
-	// cursorBuffer is the size up to which the memory budget ignores the buffer of an SQL cursor. A node has few cursors,
-	// their clients pause for good reasons, and they cannot be resumed.
-	cursorBuffer = 4 * chunkSize
 )
 
 // errNoRoom is returned by a handler that has dropped its result, because the memory budget had no room for it.
@@ -83,9 +80,6 @@ func (w *response) writeWatched(b []byte) (written int, err error) {
 	w.buffered = smallTransfer + int64(cap(b)) + w.pending
 	if w.compressor != nil {
 		w.buffered += compressorBytes
-	}
-	if w.fromCursor && w.buffered <= cursorBuffer {
-		w.buffered = 0
 	}
 	for chunk := range slices.Chunk(b, chunkSize) {
 		n, err := w.transfer.Send(w.buffered, func() (int, error) { return w.writeBody(chunk) })

@@ -68,8 +68,6 @@ type response struct {
 	bodyBytes, needed, buffered int64
 	// pending is the memory of what a stream has yet to write. It is charged only while a write is blocked.
 	pending int64
-	// fromCursor is true if the response consists of the rows of an SQL cursor.
-	fromCursor bool
 }
 
 // annotator adds the headers that are known only when a response starts.

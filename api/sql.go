@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -79,7 +80,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		rows.Close()
 	})
 	defer closeRows()
-	w.fromCursor = true
+	w.transfer.SetKind(budget.Cursors)
 	w.setOffset(rows.Offset)
 	out := newRowStream(w, format, h.policy, demandWhile(open, rows.Linger))
 	defer out.close()

@@ -20,7 +20,7 @@ import (
 var floorPlan = map[string][]string{
 	"api": {
 		"api/access", "api/budget", "api/coding", "api/hrana", "api/httpd", "api/metrics", "api/wire", "fsm", "fsm/doc",
-		"fsm/event", "fsm/filter", "fsm/plan", "fsm/record", "fsm/search", "fsm/state", "fsm/vector",
+		"fsm/event", "fsm/filter", "fsm/plan", "fsm/record", "fsm/search", "fsm/sqlite/syntax", "fsm/state", "fsm/vector",
 		"internal/fault", "internal/task", "node", "node/archive", "node/backup", "node/cluster",
 	},
 	"api/access":            {"fsm/doc", "fsm/filter", "fsm/record", "fsm/state", "internal/fault", "internal/resources"},
@@ -224,7 +224,7 @@ var floorPlan = map[string][]string{
 // testImports lists what the tests of a package may import in addition. All may import
 // internal/testenv.
 var testImports = map[string][]string{
-	"api":                  {"fsm/sqlite", "fsm/sqlite/syntax", "replication/failpoint"},
+	"api":                  {"fsm/sqlite", "replication/failpoint"},
 	"api/client":           {"internal/fault", "internal/ports"},
 	"api/coding":           {"api/wire", "internal/fault"},
 	"api/hrana":            {"node/nodetest"},

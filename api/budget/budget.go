@@ -42,6 +42,7 @@ const (
 	Writes                // also wait for a majority of the nodes
 	SQLWrites             // also wait for the SQL write lock
 	Streams               // hold memory only while a write to the client is blocked, and never wait for it
+	Cursors               // are like Streams, but cannot be resumed, and must not be ended to make room for them
 	kinds
 )
 

@@ -68,8 +68,15 @@ func (t *Transfer) Init(b *Budget, kind Kind, c Client) { t.pool, t.client = b.p
 // Kind returns the kind of the transfer.
 func (t *Transfer) Kind() Kind { return t.pool.kind }
 
-// SetKind changes the kind of a transfer that holds no memory.
-func (t *Transfer) SetKind(kind Kind) { t.pool = t.pool.budget.pools[kind] }
+// SetKind changes the kind of the transfer without waiting. The transfer keeps the memory that it holds.
+func (t *Transfer) SetKind(kind Kind) {
+	held := t.held
+	t.Release()
+	t.pool = t.pool.budget.pools[kind]
+	if held > 0 {
+		t.Take(held)
+	}
+}
 
 // Capacity returns the memory that all transfers of this kind may use at present.
 func (t *Transfer) Capacity() int64 { return t.pool.budget.capacity(t.pool.kind) }
