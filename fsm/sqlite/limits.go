@@ -66,9 +66,10 @@ type budget struct {
 
 	// The fields below are set only for queries, which can also time out.
 	deadline time.Time
-	end      time.Time // the end of the request's own timeout, or zero if it has none
-	lifted   bool      // true if the request's own timeout replaces the default limits
-	timedOut bool      // the query was canceled or its deadline has passed
+	end      time.Time     // the end of the request's own timeout, or zero if it has none
+	paused   time.Duration // the pauses for which deadline already allows
+	lifted   bool          // true if the request's own timeout replaces the default limits
+	timedOut bool          // the query was canceled or its deadline has passed
 }
 
 func newBudget() *budget {
@@ -138,7 +139,7 @@ func (b *budget) Err() error {
 	if b.deadline.IsZero() {
 		return b.Context.Err()
 	}
-	if b.Context.Err() != nil || time.Now().After(b.deadline) {
+	if b.Context.Err() != nil || b.isLate() {
 		b.timedOut = true
 		return context.DeadlineExceeded
 	}

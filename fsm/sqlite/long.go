@@ -106,10 +106,39 @@ func (b *budget) renew(now time.Time) {
 		return
 	}
 	b.setSteps(maxSteps)
-	b.deadline = now.Add(queryTime)
+	b.paused = b.pauses()
+	b.setDeadline(now.Add(queryTime))
+}
+
+// setDeadline sets the deadline, but not beyond the request's own timeout.
+func (b *budget) setDeadline(deadline time.Time) {
+	b.deadline = deadline
 	if !b.end.IsZero() && b.end.Before(b.deadline) {
 		b.deadline = b.end
 	}
+}
+
+// pauser is a context whose Err pauses a query in order to share the processor.
+type pauser interface {
+	// Paused returns the total time of the pauses.
+	Paused() time.Duration
+}
+
+func (b *budget) pauses() time.Duration {
+	if p, ok := b.Context.(pauser); ok {
+		return p.Paused()
+	}
+	return 0
+}
+
+// isLate reports whether a query has run out of time. Pauses count against the request's own timeout, but not against
+// queryTime.
+func (b *budget) isLate() bool {
+	if paused := b.pauses(); paused > b.paused {
+		b.setDeadline(b.deadline.Add(paused - b.paused))
+		b.paused = paused
+	}
+	return time.Now().After(b.deadline)
 }
 
 // errLate returns the refusal of a query that has timed out.
