@@ -20,7 +20,6 @@ func (h *handlers) routes() []*route {
 	readsVectors, writesVectors := reads("vector/{collection}"), writesItems("vector/{collection}")
 	managesVectors := writes("vector/{collection}")
 	patches, bulk := pooled(access.Patches), pooled(access.BulkWrites)
-	withRoom := requires(h.searchRoom)
 	putParams := params("ttl_ms", "keep_ttl", "if_revision")
 	streamParams := params("since", "types", "key_prefix", "prefix", "collection", "progress", "lastEventId",
 		"access_token", "snapshot", "filter", "filters", "tables", "sort", "limit")
@@ -45,8 +44,8 @@ func (h *handlers) routes() []*route {
 		put(documents+"/{id}", h.docs.put, writesDocs, revisioned, putParams),
 		patch(documents+"/{id}", h.docs.patch, writesDocs, patches, revisioned, params("if_revision")),
 		del(documents+"/{id}", h.docs.delete, writesDocs, revisioned, params("if_revision")),
-		post(documents+"/find", h.docs.find, readsDocs, scans, withRoom, takes(wire.ShapeOf[findBody]())),
-		post(documents+"/search", h.docs.search, readsDocs, scans, withRoom, takes(wire.ShapeOf[docSearchBody]())),
+		post(documents+"/find", h.docs.find, readsDocs, scans, takes(wire.ShapeOf[findBody]())),
+		post(documents+"/search", h.docs.search, readsDocs, scans, takes(wire.ShapeOf[docSearchBody]())),
 		post(documents+"/update", h.docs.update, writesDocs, scans, poolsItself,
 			takes(wire.ShapeOf[docUpdateBody]()), alwaysStrict),
 		post(documents+"/delete", h.docs.deleteMatching, writesDocs, scans,
@@ -60,7 +59,7 @@ func (h *handlers) routes() []*route {
 		post(vectors+"/vacuum", h.collections.vacuum, managesVectors),
 		get(vectors+"/get", h.points.get, readsVectors, params("id")),
 		get(vectors+"/list", h.points.list, readsVectors, scans),
-		post(vectors+"/find", h.points.find, readsVectors, scans, withRoom, takes(wire.ShapeOf[pointFindBody]())),
+		post(vectors+"/find", h.points.find, readsVectors, scans, takes(wire.ShapeOf[pointFindBody]())),
 		post(vectors+"/add", h.points.add, writesVectors, implies(ifNoneMatch), takes(pointShape())),
 		post(vectors+"/upsert", h.points.upsert, writesVectors, takes(pointShape())),
 		post(vectors+"/update", h.points.update, writesVectors, patches, implies(ifMatch), takes(updateShape())),
@@ -71,8 +70,8 @@ func (h *handlers) routes() []*route {
 			takes(wire.NewShape("ids").Deleting())),
 		post(vectors+"/delete_matching", h.points.deleteMatching, writesVectors, scans,
 			takes(wire.ShapeOf[filterMembers]()), alwaysStrict),
-		post(vectors+"/search", h.searches.search, readsVectors, scans, withRoom, takes(searchShape())),
-		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, scans, withRoom,
+		post(vectors+"/search", h.searches.search, readsVectors, scans, takes(searchShape())),
+		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, scans,
 			takes(wire.NewShape("searches", "include_vector").With("searches", searchShape()))),
 
 		post("/v1/tx", h.tx.transact, writesPerItem, bulk, writesSQLIf(txWritesSQL),

@@ -177,8 +177,6 @@ type handlers struct {
 	profiles    *profileHandler
 	console     *console
 	docsPage    *docsPage
-
-	searchRoom func() error // node.Node.CheckSearchRoom
 }
 
 // newHandlers connects the handlers to the parts of n that they use.
@@ -209,8 +207,6 @@ func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics
 		profiles: &profileHandler{policy: policy},
 		console:  &console{requiresKey: cfg.requiresKey(), urls: n.Members.URLs},
 		docsPage: newDocsPage(),
-
-		searchRoom: n.CheckSearchRoom,
 	}
 	h.tx = &txHandler{node: n, operations: h.operations(), maxDim: cfg.MaxVectorDim}
 	return h

@@ -70,7 +70,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 // streamRows streams a query result of any size as NDJSON. The first line describes the columns. If an
 // error occurs after the first row, it is sent as the last line.
 func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLStatement, format rowFormat) error {
-	rows, err := h.db.Rows(r.deadline(), r.level)
+	rows, err := h.db.Rows(r.deadline(), statement.SQL, r.level)
 	if err != nil {
 		return err
 	}

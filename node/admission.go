@@ -74,17 +74,13 @@ func (n *Node) waitingBytes() (bytes uint64) {
 	return bytes
 }
 
-// CheckSearchRoom returns the error that a search would get because too many reads wait. Refusing a search before it
-// is decoded leaves more time for the searches that are served.
-func (n *Node) CheckSearchRoom() error { return n.gates.reads.CheckRoom() }
-
 // awaitTurn waits until a request may search the data. The search must use the turn as its context, and must end
 // it. The wait is not charged to m, which may be nil.
-func (n *Node) awaitTurn(ctx context.Context, m Meter) (*admission.Turn, error) {
+func (n *Node) awaitTurn(ctx context.Context, kind admission.Kind, m Meter) (*admission.Turn, error) {
 	if m != nil {
 		defer func(began time.Time) { m.Waited(time.Since(began)) }(time.Now())
 	}
-	return n.gates.reads.Enter(ctx)
+	return n.gates.reads.Enter(ctx, kind)
 }
 
 // writeGate admits writes by their estimated cost. The weight of a write is a duration: the average time that

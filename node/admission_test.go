@@ -287,7 +287,7 @@ func (s flushingSink) Flush() error             { return s.flush() }
 func TestWaitingForAClientHoldsNoSlot(t *testing.T) {
 	t.Parallel()
 	n, ctx := openAllModels(t), timeout(t)
-	rows, err := n.SQL.Rows(ctx, Read{})
+	rows, err := n.SQL.Rows(ctx, nil, Read{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -86,7 +86,7 @@ type DocCollection struct {
 
 // List returns all collections with documents in byte order of their names.
 func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error) {
-	turn, clock, err := d.n.beginSearch(ctx, r)
+	turn, clock, err := d.n.beginSearch(ctx, readKind("list documents", ""), r)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -123,7 +123,8 @@ type Found struct {
 // Find returns the first page of documents in collection that match q. If count is true, it also counts all
 // matches. It does not block writes.
 func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count bool, r Read) (Found, error) {
-	turn, clock, err := d.n.beginSearch(ctx, r)
+	kind := findKind(collection, q, count)
+	turn, clock, err := d.n.beginSearch(ctx, kind, r)
 	if err != nil {
 		return Found{}, err
 	}
@@ -142,7 +143,7 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 		// Wait for the index that is being built, because scanning now would only delay the build.
 		turn.End()
 		awaitIndex(ctx, built)
-		if turn, err = d.n.awaitTurn(ctx, r.Meter); err != nil {
+		if turn, err = d.n.awaitTurn(ctx, r.scoped(kind), r.Meter); err != nil {
 			return Found{}, err
 		}
 		err = d.n.view(ctx, prepare)
@@ -163,7 +164,7 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 // Search ranks the documents of a collection, and returns the offset at which it read them. It
 // does not block writes.
 func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r Read) (*doc.Results, uint64, error) {
-	turn, clock, err := d.n.beginSearch(ctx, r)
+	turn, clock, err := d.n.beginSearch(ctx, textSearchKind(collection, q), r)
 	if err != nil {
 		return nil, 0, err
 	}

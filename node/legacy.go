@@ -101,7 +101,8 @@ func (l *legacyCheck) anyMeta(ctx context.Context, collection string, match func
 		}
 		return nil
 	}
-	_, err := l.vectors.search(ctx, collection, Read{Linearizable: true}, collectionNotFound, scan)
+	kind := readKind("legacy scan", collection)
+	_, err := l.vectors.search(ctx, kind, collection, Read{Linearizable: true}, collectionNotFound, scan)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}

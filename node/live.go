@@ -183,7 +183,7 @@ func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state
 // find runs q on the documents of the snapshot, once it is its turn. It is never refused, because the stream has
 // already started.
 func (s *LiveSnapshot) find(ctx context.Context, q *doc.Query) ([]*state.Item, bool, error) {
-	turn, err := s.n.gates.reads.Await(ctx)
+	turn, err := s.n.gates.reads.Await(ctx, findKind(s.docs.Name(), q, false))
 	if err != nil {
 		return nil, false, err
 	}

@@ -8,6 +8,7 @@
 //	open.go                        builds the parts, connects them and runs their loops
 //	propose.go                     the write path
 //	admission.go                   the queues in which expensive reads and writes wait
+//	readkind.go                    which reads admission expects to cost the same
 //	write.go                       the idempotency key and the access rules of a write
 //	plan.go                        finds the matches of a write by filter before it is proposed
 //	read.go, stale.go              consistency levels of reads; whether the node is stale

@@ -58,7 +58,7 @@ func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, erro
 	}
 	defer endScan(m)
 	if slices.ContainsFunc(p.Queries(), (*plan.Query).Scans) {
-		turn, err := n.awaitTurn(ctx, m)
+		turn, err := n.awaitTurn(ctx, planKind(p.Queries()), m)
 		if err != nil {
 			return nil, err
 		}

@@ -41,6 +41,9 @@ type Read struct {
 	Observed *Observed
 }
 
+// scoped returns the kind of a read within r.Scope, whose filter can change the cost.
+func (r Read) scoped(kind admission.Kind) admission.Kind { return kind.WithFlag(r.Scope != nil) }
+
 // Observed is what a read has found out about its node just before it looked at the data.
 type Observed struct {
 	Set       bool          // false if the read has failed before that point
@@ -75,11 +78,11 @@ func (n *Node) beginRead(ctx context.Context, r Read) (readClock, error) {
 
 // beginSearch is like beginRead for a read that searches the data. It waits for the read's turn after all other
 // waits. The search must use the turn as its context, and must end it.
-func (n *Node) beginSearch(ctx context.Context, r Read) (*admission.Turn, readClock, error) {
+func (n *Node) beginSearch(ctx context.Context, kind admission.Kind, r Read) (*admission.Turn, readClock, error) {
 	if err := n.awaitReadable(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	turn, err := n.awaitTurn(ctx, r.Meter)
+	turn, err := n.awaitTurn(ctx, r.scoped(kind), r.Meter)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -89,7 +89,7 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allow
 // Query runs a statement that only reads. It returns the rows and the offset at which
 // they were read.
 func (s *SQL) Query(ctx context.Context, q record.SQLStatement, r Read) (record.SQLResult, uint64, error) {
-	rows, err := s.Rows(ctx, r)
+	rows, err := s.Rows(ctx, q.SQL, r)
 	if err != nil {
 		return record.SQLResult{}, 0, err
 	}
@@ -113,13 +113,17 @@ type Rows struct {
 // SQLSink receives the columns of a query and then its rows.
 type SQLSink = sqlite.Sink
 
-// Rows prepares a query at the current offset. ctx only limits how long that may take.
-func (s *SQL) Rows(ctx context.Context, r Read) (*Rows, error) {
+// Rows prepares to run the query sql at the current offset. ctx only limits how long that may take.
+func (s *SQL) Rows(ctx context.Context, sql []byte, r Read) (*Rows, error) {
+	return s.rows(ctx, sqlKind(sql), r)
+}
+
+func (s *SQL) rows(ctx context.Context, kind admission.Kind, r Read) (*Rows, error) {
 	if err := s.CheckEnabled(); err != nil {
 		return nil, err
 	}
 	s.store().YieldQuery(ctx)
-	turn, _, err := s.n.beginSearch(ctx, r)
+	turn, _, err := s.n.beginSearch(ctx, kind, r)
 	if err != nil {
 		return nil, err
 	}
@@ -251,6 +255,8 @@ func damagedDatabase(err error) error {
 func (s *SQL) fault(ctx context.Context, err error) *fault.Error {
 	var f *fault.Error
 	switch {
+	case errors.Is(ctx.Err(), context.Canceled) && errors.As(err, &f) && f.SQLiteCode == sqlite.ErrTimeout.SQLiteCode:
+		return fault.New(fault.Overloaded, "the query was canceled")
 	case errors.As(err, &f):
 		one := *f
 		return &one

@@ -262,8 +262,9 @@ func (t *SQLTransaction) Query(
 // write lock, for which other requests may be waiting.
 func (t *SQLTransaction) runQuery(ctx context.Context, run sqltx.QueryFunc, q *sqlite.Query) (record.SQLResult, error) {
 	n := t.s.n
+	ctx = WithQueryLimits(ctx, t.limits)
 	if n.sqlQueue.holder() != t.id {
-		turn, err := n.awaitTurn(ctx, t.Meter)
+		turn, err := n.awaitTurn(ctx, sqlKind(q.SQL), t.Meter)
 		if err != nil {
 			return record.SQLResult{}, err
 		}
@@ -271,7 +272,7 @@ func (t *SQLTransaction) runQuery(ctx context.Context, run sqltx.QueryFunc, q *s
 		ctx = turn
 	}
 	q.Now = n.fsm.Now()
-	return run(WithQueryLimits(ctx, t.limits), q)
+	return run(ctx, q)
 }
 
 // announce returns the function that runs a query in the transaction. It first announces the query to all nodes

@@ -36,7 +36,7 @@ func relayReaders(ctx context.Context, next <-chan struct{}, begin func() (end f
 func TestOverlappingReadersLetWALRestart(t *testing.T) {
 	for name, begin := range map[string]func(context.Context, *Node) (end func(), err error){
 		"queries": func(ctx context.Context, n *Node) (func(), error) {
-			rows, err := n.SQL.Rows(ctx, Read{})
+			rows, err := n.SQL.Rows(ctx, nil, Read{})
 			return func() { rows.Close() }, err
 		},
 		"transactions": func(ctx context.Context, n *Node) (func(), error) {

@@ -71,7 +71,7 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 	if len(indexes) == 0 {
 		return items, offset, nil
 	}
-	turn, err := s.n.awaitTurn(ctx, r.Meter)
+	turn, err := s.n.awaitTurn(ctx, r.scoped(lookupKind(indexes, len(keys))), r.Meter)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -101,7 +101,7 @@ func (s *State) List(
 	}
 	// Listing stored keys is cheap, unless some of them have to be examined and left out.
 	if r.Scope != nil || strings.HasPrefix(prefix, doc.KeyPrefix) || strings.HasPrefix(doc.KeyPrefix, prefix) {
-		turn, err := s.n.awaitTurn(ctx, r.Meter)
+		turn, err := s.n.awaitTurn(ctx, r.scoped(keyListKind(prefix, limit)), r.Meter)
 		if err != nil {
 			return nil, 0, err
 		}

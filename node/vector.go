@@ -10,6 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -85,7 +86,7 @@ func (v *Vectors) Vacuum(
 
 // List describes all collections, sorted by name, and returns the offset at which they were read.
 func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, error) {
-	turn, clock, err := v.n.beginSearch(ctx, r)
+	turn, clock, err := v.n.beginSearch(ctx, readKind("list vectors", ""), r)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -120,22 +121,24 @@ func infosOf(readers []*vector.Reader, scope *filter.Scope) []vector.Info {
 // Describe returns a description of a collection, and the offset at which the collection was read.
 func (v *Vectors) Describe(ctx context.Context, collection string, r Read) (vector.Info, uint64, error) {
 	var info vector.Info
-	offset, err := v.search(ctx, collection, r, collectionNotFound, func(_ context.Context, reader *vector.Reader) error {
+	describe := func(_ context.Context, reader *vector.Reader) error {
 		info = reader.Info()
 		return nil
-	})
+	}
+	offset, err := v.search(ctx, readKind("describe", collection), collection, r, collectionNotFound, describe)
 	return info, offset, err
 }
 
 // IDs returns the ids of all points in byte order, and the offset at which they were read.
 func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []string, offset uint64, err error) {
-	offset, err = v.search(ctx, collection, r, collectionNotFound, func(_ context.Context, reader *vector.Reader) error {
+	list := func(_ context.Context, reader *vector.Reader) error {
 		for id := range reader.Metadata() {
 			ids = append(ids, id)
 		}
 		slices.Sort(ids)
 		return nil
-	})
+	}
+	offset, err = v.search(ctx, readKind("list ids", collection), collection, r, collectionNotFound, list)
 	return ids, offset, err
 }
 
@@ -147,17 +150,17 @@ func (v *Vectors) Find(
 		page, err = reader.Find(ctx, q)
 		return err
 	}
-	offset, err = v.search(ctx, collection, r, collectionNotFound, find)
+	offset, err = v.search(ctx, vectorFindKind(collection, q), collection, r, collectionNotFound, find)
 	return page, offset, err
 }
 
 // search waits for the turn of a read, calls fn with a reader for collection, and returns the offset that the
 // reader sees. If the collection does not exist, the error is the result of missing. Reading does not block writes.
 func (v *Vectors) search(
-	ctx context.Context, collection string, r Read,
+	ctx context.Context, kind admission.Kind, collection string, r Read,
 	missing func(offset uint64) *fault.Error, fn func(context.Context, *vector.Reader) error,
 ) (offset uint64, err error) {
-	turn, clock, err := v.n.beginSearch(ctx, r)
+	turn, clock, err := v.n.beginSearch(ctx, kind, r)
 	if err != nil {
 		return 0, err
 	}
@@ -219,7 +222,7 @@ func (v *Vectors) Search(
 		hits, err = reader.Search(ctx, q)
 		return err
 	}
-	offset, err = v.search(ctx, collection, r, collectionOrIDNotFound, search)
+	offset, err = v.search(ctx, vectorSearchKind(collection, q), collection, r, collectionOrIDNotFound, search)
 	return hits, offset, err
 }
 
@@ -237,7 +240,8 @@ func (v *Vectors) SearchBatch(
 		}
 		return nil
 	}
-	if offset, err = v.search(ctx, collection, r, collectionOrIDNotFound, searchAll); err != nil {
+	kind := vectorSearchKind(collection, queries...)
+	if offset, err = v.search(ctx, kind, collection, r, collectionOrIDNotFound, searchAll); err != nil {
 		return nil, offset, err
 	}
 	return found, offset, nil

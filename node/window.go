@@ -189,9 +189,10 @@ func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
 	if err := w.reader.Pacer.Work(ctx, w.findTime); err != nil {
 		return err
 	}
+	q := &doc.Query{Filter: w.filter.Content(), Sort: w.sort, Limit: w.limit}
 	if w.findTime == event.UnknownWork {
 		// The Pacer limits later queries, whose cost it knows. The first query waits like a request.
-		turn, err := w.n.gates.reads.Await(ctx)
+		turn, err := w.n.gates.reads.Await(ctx, findKind(s.docs.Name(), q, false))
 		if err != nil {
 			return err
 		}
@@ -199,7 +200,7 @@ func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
 		ctx = turn
 	}
 	start := time.Now()
-	items, more, err := s.docs.Find(ctx, &doc.Query{Filter: w.filter.Content(), Sort: w.sort, Limit: w.limit})
+	items, more, err := s.docs.Find(ctx, q)
 	if err != nil {
 		return err
 	}

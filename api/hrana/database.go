@@ -191,7 +191,7 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 }
 
 func (d *database) stream(ctx context.Context, q record.SQLStatement, out *result) (offset uint64, err error) {
-	rows, err := d.DB.Rows(ctx, d.level())
+	rows, err := d.DB.Rows(ctx, q.SQL, d.level())
 	if err != nil {
 		return 0, err
 	}

@@ -39,6 +39,6 @@ func (c queueCollector) Collect(ch chan<- prometheus.Metric) {
 		out.counter("kissvdb_requests_refused_total", float64(q.Refused),
 			"Number of requests that were refused because this node is overloaded, by queue.", "queue", name)
 		out.counter("kissvdb_requests_abandoned_total", float64(q.Abandoned),
-			"Number of requests whose caller left or whose time ran out because of their wait, by queue.", "queue", name)
+			"Number of requests whose caller left or whose time ran out because of the load, by queue.", "queue", name)
 	}
 }

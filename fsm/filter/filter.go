@@ -48,7 +48,7 @@
 //
 //	filter.go, parse.go, combine.go          filters: matching and parsing
 //	scope.go                                 the filters that limit a reader
-//	empty.go, key.go, ambiguity.go           properties of a filter
+//	empty.go, key.go, ambiguity.go, shape.go properties of a filter
 //	keyindex.go                              finds the filters that an item may match
 //	memo.go                                  shares the scan of a document among filters
 //	work.go                                  the cost of evaluating a filter, and its limit

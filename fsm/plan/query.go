@@ -156,3 +156,6 @@ func (c changes) add(model record.Model, collection, id []byte) {
 		ids[string(id)] = true
 	}
 }
+
+// Page returns the order in which q searches, which is nil for the order of ids, and how many matches it needs.
+func (q *Query) Page() (sort *filter.Sort, matches int) { return q.sort, q.need }

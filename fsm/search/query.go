@@ -103,6 +103,20 @@ type pattern struct {
 // Ranks reports whether the query has a word by which to rank. If not, all matches score 0.
 func (q *Query) Ranks() bool { return q.ranks }
 
+// Shape describes q without its words. It passes the paths of the searched fields to visit, and returns the numbers of
+// words, of words that match as a prefix, and of phrases.
+func (q *Query) Shape(visit func(path string)) (words, prefixes, phrases int) {
+	for i := range q.fields {
+		visit(q.fields[i].path)
+	}
+	for i := range q.words {
+		if q.words[i].prefix {
+			prefixes++
+		}
+	}
+	return len(q.words), prefixes, len(q.phrases)
+}
+
 // Parse parses the search text input. The error is a *fault.Error.
 //
 // By default, a row matches if it contains any word of the text. A "phrase" must occur, a -word or

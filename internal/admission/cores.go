@@ -2,219 +2,312 @@ package admission
 
 import (
 	"context"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 const (
-	// A request becomes long when it has held its slot for shortTime while other requests wait. The time grows with
-	// the square of the number of long requests, by growthTime. A few long requests thus make way at once, whereas
-	// a flood of moderately expensive requests stays in the queue, instead of all being worked on at the same time.
-	shortTime  = 20 * time.Millisecond
-	growthTime = time.Millisecond
-	// longTime is the upper bound of that time.
-	longTime = 400 * time.Millisecond
-	// A flood is recognized by fewLong long requests together with floodWaiters waiting requests. Requests then keep
-	// their slots for floodTime, so that the node finishes requests instead of starting more.
-	fewLong      = 8
-	floodWaiters = 16
-	floodTime    = time.Second
-	// maxLong limits the number of long requests. Beyond the limit, requests keep their slots.
-	maxLong = 40
-	// sweepInterval is how often the running requests are examined while other requests wait.
-	sweepInterval = 5 * time.Millisecond
-
-	// quantum is how long a long request runs before it lets the other long requests have their share.
-	quantum = 10 * time.Millisecond
-	// maxCharge limits the time that is counted for one quantum, because the request may have been blocked.
-	maxCharge = 5 * quantum
+	// excuseTime is the time after which the holder of a slot, and not the load, is the reason why others wait.
+	excuseTime = 400 * time.Millisecond
+	// noticeTime is how long a read may take to notice that its caller has left.
+	noticeTime = 50 * time.Millisecond
 )
 
-// Cores limits how many CPU-bound requests run at the same time. It is safe for concurrent use.
+// Cores limits how many CPU-bound reads run at the same time, and keeps cheap reads from waiting for expensive ones.
+// It is safe for concurrent use.
 //
-// A request waits in a Queue for one of a few slots. If it runs for long while other requests wait, it loses the
-// slot and continues as a long request. All long requests together get as much running time as there are slots.
-// Neither step needs a lock or the help of the request, so a request that is blocked cannot hold up other requests.
+// The reads of one Kind form a flow. The running time of its latest reads puts a flow into a class, and each class has
+// slots of its own. A read that runs for too long for its class loses the slot and continues as a long read. All long
+// reads together get as much running time as a class has slots. Neither step needs a lock or the help of the read, so
+// a read that is blocked cannot hold up other reads.
 type Cores struct {
-	queue *Queue
-	slots int
+	resource string
+	slots    int
 
-	mu       sync.Mutex
-	running  []*Turn // the requests that hold a slot, oldest first
-	long     int     // the number of requests that have lost their slot
-	waiting  int     // the number of callers in or about to enter the queue
-	sweeping bool    // true while a call of sweep is scheduled
-	// booked is the time until which the running time of long requests is used up.
+	mu      sync.Mutex
+	flows   flowTable
+	classes [classCount]class
+	stats   Stats
+	long    int       // the number of running reads that have lost their slot
+	busyAt  time.Time // the last time at which a read or a wait ended while all slots were busy
+	// booked is the time until which the running time of long reads is used up.
 	booked time.Time
+	// timer calls serve at wakeAt, which is zero while the timer is not set.
+	timer  *time.Timer
+	wakeAt time.Time
 }
 
-// NewCores returns a Cores with the given number of slots. For resource, see NewQueue.
+// NewCores returns a Cores with the given number of slots in each class. For resource, see NewQueue.
 func NewCores(resource string, slots int) *Cores {
-	return &Cores{queue: NewQueue(resource, int64(slots)), slots: slots}
+	return &Cores{
+		resource: resource,
+		slots:    slots,
+		flows:    flowTable{byKind: map[Kind]*flow{}},
+		classes:  newClasses(slots),
+		stats:    Stats{Capacity: int64(slots)},
+	}
 }
 
-// Turn is the permission to do CPU-bound work. It is also the context for that work: in a long request, Err pauses
-// until the request may continue. The work must call Err regularly, from one goroutine at a time.
-type Turn struct {
-	context.Context
-	cores *Cores
-	grant *Grant
-	began time.Time
-	paced atomic.Bool // true once the request has given up its slot
-	// The request has run for the time ran, and since the time resumed, without being charged. resumed is zero
-	// until Err notices that the request runs.
-	ran     time.Duration
-	resumed time.Time
-	long    bool // true while the request is counted in cores.long; guarded by cores.mu
-}
-
-// Enter waits for a slot. The caller must call End on the result. Enter fails like Queue.Acquire.
-func (c *Cores) Enter(ctx context.Context) (*Turn, error) { return c.enter(ctx, true) }
-
-// CheckRoom is Queue.CheckRoom for the queue of c.
-func (c *Cores) CheckRoom() error { return c.queue.CheckRoom() }
+// Enter waits for a slot for a read of the given kind. The caller must call End on the result. Enter fails like
+// Queue.Acquire, and learns from ctx in the same way.
+func (c *Cores) Enter(ctx context.Context, kind Kind) (*Turn, error) { return c.enter(ctx, kind, true) }
 
 // Await is like Enter, but is never refused.
-func (c *Cores) Await(ctx context.Context) (*Turn, error) { return c.enter(ctx, false) }
+func (c *Cores) Await(ctx context.Context, kind Kind) (*Turn, error) {
+	return c.enter(ctx, kind, false)
+}
 
-func (c *Cores) enter(ctx context.Context, refusable bool) (*Turn, error) {
-	grant := c.queue.TryAcquire(1)
-	if grant == nil {
-		var err error
-		c.addWaiting(1)
-		grant, err = c.queue.acquire(ctx, 1, refusable)
-		c.addWaiting(-1)
-		if err != nil {
-			return nil, err
-		}
+func (c *Cores) enter(ctx context.Context, kind Kind, refusable bool) (*Turn, error) {
+	t := &Turn{Context: ctx, cores: c, refusable: refusable}
+	if !c.arrive(t, kind) {
+		return nil, errRefused(c.resource)
 	}
-	t := &Turn{Context: ctx, cores: c, began: time.Now(), grant: grant}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running = append(c.running, t)
+	if t.decided == nil {
+		t.began = t.arrived
+		return t, nil
+	}
+	select {
+	case <-t.decided:
+	case <-ctx.Done():
+	}
+	t.began = time.Now()
+	if ctx.Err() != nil {
+		t.End()
+		return nil, errEnded(ctx, c.resource)
+	}
+	if t.granted.IsZero() {
+		return nil, errRefused(c.resource)
+	}
 	return t, nil
 }
 
-// addWaiting changes the number of waiting callers, and makes sure that sweep runs while there are any.
-func (c *Cores) addWaiting(n int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waiting += n
-	if c.waiting > 0 && !c.sweeping {
-		c.sweeping = true
-		time.AfterFunc(sweepInterval, c.sweep)
-	}
-}
-
-// sweep takes the slots from the requests that have held them for too long.
-func (c *Cores) sweep() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sweeping = c.waiting > 0; !c.sweeping {
-		return
-	}
-	time.AfterFunc(sweepInterval, c.sweep)
-	for len(c.running) > 0 {
-		t := c.running[0]
-		held := time.Since(t.began)
-		if held >= longTime {
-			c.queue.Excuse() // Waiting behind a long request is no reason for a refusal.
-		}
-		if c.long == maxLong || held < c.slotTime() {
-			return
-		}
-		t.vacate()
-		t.grant.Resize(0) // The queue still has to learn whether the caller gives up.
-		t.long = true
-		c.long++
-	}
-}
-
-// slotTime returns how long a request may keep its slot while other requests wait.
-func (c *Cores) slotTime() time.Duration {
-	if c.long >= fewLong && c.waiting >= floodWaiters {
-		return floodTime
-	}
-	return min(shortTime+time.Duration(c.long*c.long)*growthTime, longTime)
-}
-
-// vacate removes t from the requests that hold a slot. The caller holds cores.mu.
-func (t *Turn) vacate() {
-	c := t.cores
-	i := slices.Index(c.running, t)
-	c.running = slices.Delete(c.running, i, i+1)
-	t.paced.Store(true)
-}
-
-// End ends the turn. It may be called on a nil Turn, and more than once.
-//
-// A request that streams its result calls End each time before it waits for its client, and keeps using t as its
-// context. It then shares the running time of the long requests, to which its waits do not count.
-func (t *Turn) End() {
-	if t == nil {
-		return
-	}
-	c := t.cores
-	if !t.resumed.IsZero() {
-		t.ran += time.Since(t.resumed)
-		t.resumed = time.Time{}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case t.long:
-		t.long = false
-		c.long--
-	case !t.paced.Load():
-		t.vacate()
-	}
-	t.grant.Release()
-}
-
-// Err implements context.Context.
-func (t *Turn) Err() error {
-	if err := t.Context.Err(); err != nil || !t.paced.Load() {
-		return err
-	}
-	if t.resumed.IsZero() {
-		t.resumed = time.Now()
-	}
-	ran := t.ran + time.Since(t.resumed)
-	if ran < quantum {
-		return nil
-	}
-	if pause := t.cores.book(min(ran, maxCharge)); pause > 0 {
-		timer := time.NewTimer(pause)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-t.Done():
-		}
-	}
-	t.ran, t.resumed = 0, time.Now()
-	return t.Context.Err()
-}
-
-// book records that a long request has run for the given time, and returns how long it has to pause. No request
-// pauses while there are no more long requests than slots.
-func (c *Cores) book(ran time.Duration) (pause time.Duration) {
+// arrive gives t a slot or makes it a waiter. It returns false if there is no room for t to wait.
+func (c *Cores) arrive(t *Turn, kind Kind) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if unused := now.Add(-maxCharge); c.booked.Before(unused) {
-		c.booked = unused
+	f := c.flows.get(kind)
+	c.classify(f)
+	t.flow, t.arrived = f, now
+	switch {
+	case len(f.class.holders) < c.slots && f.mayStart(): // serve has left no waiter that could use the slot.
+		c.start(t, now)
+	case t.refusable && fillsQueue(int64(c.stats.Waiting)) && f.class.isBackedUp(f, now):
+		c.stats.Refused++
+		return false
+	default:
+		c.addWaiter(t)
 	}
-	c.booked = c.booked.Add(ran / time.Duration(c.slots))
-	return c.booked.Sub(now)
+	c.serve(now)
+	return true
 }
 
-// Stats returns the current statistics. Used includes the long requests.
+// classify updates the cost of f, and moves f with its waiters to the class for that cost.
+func (c *Cores) classify(f *flow) {
+	id, cost := f.estimate(c.slots)
+	to := &c.classes[id]
+	if to != f.class && f.waiters.Len() > 0 {
+		f.class.removeFlow(f)
+		to.addFlow(f)
+	}
+	f.class, f.cost = to, cost
+}
+
+func (c *Cores) addWaiter(t *Turn) {
+	f := t.flow
+	if f.waiters.Len() == 0 {
+		f.class.addFlow(f)
+	}
+	t.state = turnWaiting
+	t.decided = make(chan struct{})
+	t.element = f.waiters.PushBack(t)
+	c.stats.Waiting++
+}
+
+func (c *Cores) removeWaiter(t *Turn) {
+	f := t.flow
+	f.waiters.Remove(t.element)
+	if f.waiters.Len() == 0 {
+		f.class.removeFlow(f)
+	}
+	c.stats.Waiting--
+}
+
+// start gives t a slot in the class of its flow.
+func (c *Cores) start(t *Turn, now time.Time) {
+	t.state, t.class, t.granted = turnHolding, t.flow.class, now
+	t.class.holders = append(t.class.holders, t)
+	t.flow.holding++
+	c.stats.Used++
+}
+
+// vacate takes the slot from t, and charges its flow for the time by which t has exceeded the expected cost.
+func (c *Cores) vacate(t *Turn, now time.Time) {
+	f, held := t.flow, now.Sub(t.granted)
+	t.class.holders = without(t.class.holders, t)
+	t.paced.Store(true)
+	f.holding--
+	f.served += max(min(held, f.class.holdTime)-f.cost, 0)
+	if held >= excuseTime {
+		t.class.excused = now
+	}
+}
+
+// serve gives all available slots to waiters. It must be called after every change.
+func (c *Cores) serve(now time.Time) {
+	for i := range c.classes {
+		c.classes[i].patience.advance(now)
+		c.reclaim(&c.classes[i], now)
+	}
+	for i := range c.classes {
+		class := &c.classes[i]
+		c.fill(class, now)
+		if c.stats.Waiting > 0 && c.mayReclaim(class) {
+			c.wakeBy(class.slotEnd(class.holders[0], now))
+		}
+	}
+}
+
+func (c *Cores) mayReclaim(class *class) bool {
+	return len(class.holders) > 0 && c.long < class.maxLong
+}
+
+// reclaim turns the reads that have held a slot of class for too long into long reads.
+func (c *Cores) reclaim(class *class, now time.Time) {
+	for c.mayReclaim(class) {
+		t := class.holders[0]
+		if now.Before(class.slotEnd(t, now)) {
+			return
+		}
+		c.vacate(t, now)
+		t.state = turnLong
+		t.flow.long++
+		c.long++
+		c.classify(t.flow)
+	}
+}
+
+// fill gives the free slots of class to its waiters.
+func (c *Cores) fill(class *class, now time.Time) {
+	for len(class.holders) < c.slots {
+		t := class.next(now)
+		if t == nil {
+			return
+		}
+		class.clock = max(class.clock, t.flow.due())
+		t.flow.served = class.clock
+		t.outlasted = class.patience.isShort(now) && class.isPatient(t, now)
+		c.removeWaiter(t)
+		c.start(t, now)
+		close(t.decided)
+	}
+}
+
+// wakeBy makes sure that serve is called no later than at the given time.
+func (c *Cores) wakeBy(at time.Time) {
+	if !c.wakeAt.IsZero() && !at.Before(c.wakeAt) {
+		return
+	}
+	c.wakeAt = at
+	if c.timer == nil {
+		c.timer = time.AfterFunc(time.Until(at), c.wake)
+		return
+	}
+	c.timer.Reset(time.Until(at))
+}
+
+func (c *Cores) wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.wakeAt = time.Time{}
+	c.serve(time.Now())
+}
+
+// end releases whatever t holds. left is true if the caller has left, or has run out of time.
+func (c *Cores) end(t *Turn, left bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	if c.stats.Used >= c.stats.Capacity || c.booked.After(now) {
+		c.busyAt = now
+	}
+	abandoned := left && now.Sub(c.busyAt) <= noticeTime
+	switch t.state {
+	case turnLost:
+		return
+	case turnEnded:
+	case turnWaiting:
+		c.removeWaiter(t)
+		t.class = t.flow.class
+	case turnHolding, turnLong:
+		c.finish(t, left, now)
+	}
+	if abandoned {
+		c.abandon(t, now)
+	}
+	t.state = turnEnded
+	if left {
+		t.state = turnLost
+	}
+	c.serve(now)
+}
+
+// finish removes t from the running reads, and learns from its running time.
+func (c *Cores) finish(t *Turn, left bool, now time.Time) {
+	f := t.flow
+	if t.state == turnLong {
+		f.long--
+		c.long--
+	} else {
+		c.vacate(t, now)
+	}
+	c.stats.Used--
+	// A read that was cut off cannot show that its flow is cheaper than expected.
+	if ran := now.Sub(t.began) - t.paused; !left || ran > f.measured() {
+		f.observe(t.began, now, ran)
+	}
+	if !left {
+		t.class.noteSuccess(t)
+	}
+	c.classify(f)
+}
+
+// abandon records that the caller of t has given up on a busy node.
+func (c *Cores) abandon(t *Turn, now time.Time) {
+	c.stats.Abandoned++
+	if t.state == turnEnded {
+		return // The caller has had a part of its result, so nothing is known about its patience.
+	}
+	t.class.noteLoss(t, now)
+	c.refuseOverdue(t.flow, now)
+}
+
+// refuseOverdue refuses waiters of f by the rules of Queue.noteLoss. The callers of other flows have given no sign that
+// they will leave.
+func (c *Cores) refuseOverdue(f *flow, now time.Time) {
+	class, waiting := f.class, f.waiters.Len()
+	if f.long >= maxFlowLong || len(class.holders) > 0 && now.Sub(class.holders[0].granted) >= excuseTime {
+		return // Waiting behind long reads is no reason for a refusal.
+	}
+	for e := f.waiters.Back(); e != nil && class.patience.mayRefuse(waiting); {
+		t := e.Value.(*Turn)
+		if !t.arrived.After(class.excused) || class.isPatient(t, now) {
+			return
+		}
+		e = e.Prev()
+		if wait := now.Sub(t.arrived); t.refusable && wait >= MinWait && class.patience.isOverdue(wait) {
+			c.removeWaiter(t)
+			t.state = turnLost
+			close(t.decided)
+			c.stats.Refused++
+			class.patience.noteRefusal()
+		}
+	}
+}
+
+// Stats returns the current statistics. Used counts the running reads of all classes, including the long reads.
 func (c *Cores) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	stats := c.queue.Stats()
-	stats.Used += int64(c.long)
-	return stats
+	return c.stats
 }

@@ -9,9 +9,10 @@ import (
 	"time"
 )
 
-// compute simulates CPU-bound work of the given duration. It returns false if the request is refused or canceled.
+// compute simulates CPU-bound work of the given duration, which is also its kind. It returns false if the request is
+// refused or canceled.
 func compute(ctx context.Context, c *Cores, work time.Duration) bool {
-	turn, err := c.Enter(ctx)
+	turn, err := c.Enter(ctx, Kind(work))
 	if err != nil {
 		return false
 	}
@@ -53,7 +54,7 @@ func TestBlockedRequestsMakeWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCores("a test", 2)
 		for range 4 {
-			turn, err := c.Enter(t.Context())
+			turn, err := c.Enter(t.Context(), 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -73,8 +74,7 @@ func TestOverloadOfSlowRequests(t *testing.T) {
 			c := NewCores("a test", slots)
 			var wg sync.WaitGroup
 			var served atomic.Int64
-			// The long requests have as much running time again as the slots.
-			for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(work / (4 * 2 * slots)) {
+			for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(work / (8 * slots)) {
 				wg.Go(func() {
 					ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 					defer cancel()
@@ -85,9 +85,6 @@ func TestOverloadOfSlowRequests(t *testing.T) {
 			}
 			wg.Wait()
 			want := int64(slots * duration / work)
-			if work > shortTime {
-				want *= 2
-			}
 			if served.Load() < want*8/10 {
 				t.Errorf("%d requests of %v were served, but there was time for %d", served.Load(), work, want)
 			}
@@ -106,7 +103,7 @@ func TestFloodStaysInTheQueue(t *testing.T) {
 		}
 		for range 50 {
 			time.Sleep(100 * time.Millisecond)
-			if running := c.Stats().Used; running > slots+fewLong {
+			if running := c.Stats().Used; running > 2*slots {
 				t.Errorf("%d requests of a flood run at once", running)
 				break
 			}
@@ -119,7 +116,7 @@ func TestLongRequestsMakeWayWhileCallersGiveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCores("a test", 3)
 		var wg sync.WaitGroup
-		for range fewLong + 6 {
+		for range 14 {
 			wg.Go(func() { compute(t.Context(), c, 5*time.Second) })
 		}
 		for range 10 {
@@ -145,7 +142,7 @@ func TestWaitingForAClientIsNotCharged(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 12 {
 			wg.Go(func() {
-				turn, _ := c.Enter(t.Context())
+				turn, _ := c.Enter(t.Context(), 0)
 				for i := 0; i < 50 && turn.Err() == nil; i++ {
 					turn.End()
 					time.Sleep(20 * time.Millisecond)

@@ -1,10 +1,14 @@
 // Package admission bounds how much work a node has in progress, and decides who is served while the rest waits.
-// Slots for reads, the share of the log that expensive writes may fill, and the memory of requests are all
-// managed by a Queue. See docs/decisions/0051-admission.md.
+// The share of the log that expensive writes may fill and the memory of requests are managed by a Queue, and the
+// slots for reads by Cores. See docs/decisions/0051-admission.md.
 //
 //	queue.go     a weighted semaphore whose waiters may give up
 //	patience.go  what a queue has learned from the callers that gave up
-//	cores.go     slots for CPU-bound work, which long requests cannot keep
+//	cores.go     slots for CPU-bound reads, which long reads cannot keep
+//	kind.go      the hash that tells kinds of reads apart
+//	flow.go      what the reads of one kind cost
+//	class.go     the order in which reads of similar cost are served
+//	turn.go      a single read, and the pauses of long reads
 package admission
 
 import (
@@ -58,7 +62,7 @@ type Stats struct {
 	Used, Capacity int64
 	Waiting        int
 	Refused        uint64 // the number of callers that were refused
-	Abandoned      uint64 // the number of callers that left, or ran out of time, because of their wait
+	Abandoned      uint64 // the number of callers that left, or ran out of time, because of the load
 }
 
 // waiter is a caller that waits in a Queue.
@@ -165,31 +169,31 @@ func (q *Queue) acquire(ctx context.Context, weight int64, refusable bool) (*Gra
 	case <-w.done:
 	case <-ctx.Done():
 		if q.abandon(w) {
-			return nil, q.errEnded(ctx)
+			return nil, errEnded(ctx, q.resource)
 		}
 	}
 	if w.granted.IsZero() {
-		return nil, q.errRefused()
+		return nil, errRefused(q.resource)
 	}
 	g := &Grant{q: q, weight: weight, inSpare: w.inSpare, ctx: ctx, waiter: w}
 	if ctx.Err() != nil {
 		g.Release()
-		return nil, q.errEnded(ctx)
+		return nil, errEnded(ctx, q.resource)
 	}
 	return g, nil
 }
 
-func (q *Queue) errRefused() error {
+func errRefused(resource string) error {
 	return fault.New(fault.Overloaded,
-		"too many requests wait for %s on this node: try again later, or send fewer requests", q.resource)
+		"too many requests wait for %s on this node: try again later, or send fewer requests", resource)
 }
 
-func (q *Queue) errEnded(ctx context.Context) error {
+func errEnded(ctx context.Context, resource string) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return fault.New(fault.Overloaded, "the request was canceled while it waited for %s", q.resource)
+		return fault.New(fault.Overloaded, "the request was canceled while it waited for %s", resource)
 	}
 	return fault.New(fault.Overloaded,
-		"the request has waited for %s until its time ran out (REQUEST_TIMEOUT_SECS)", q.resource)
+		"the request has waited for %s until its time ran out (REQUEST_TIMEOUT_SECS)", resource)
 }
 
 // abandon removes a waiter whose caller has given up. It returns false if the wait was already over.
@@ -346,12 +350,16 @@ func (q *Queue) checkRoom() error {
 		return nil
 	}
 	q.stats.Refused++
-	return q.errRefused()
+	return errRefused(q.resource)
 }
 
 func (q *Queue) full() bool {
-	waiting := int64(q.waiting())
-	if waiting < minWaiting || time.Since(q.oldest().arrived) < MinWait {
+	return fillsQueue(int64(q.waiting())) && time.Since(q.oldest().arrived) >= MinWait
+}
+
+// fillsQueue reports whether so many waiters take all the memory that a queue may use.
+func fillsQueue(waiting int64) bool {
+	if waiting < minWaiting {
 		return false
 	}
 	return waiting >= min(resources.HeapLimit()/waitingShare/WaiterBytes, maxWaiting)

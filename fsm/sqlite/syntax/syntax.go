@@ -6,6 +6,7 @@
 //	script.go     the statements of a script
 //	classify.go   the kind of a statement
 //	inspect.go    the tables and functions that a statement names
+//	shape.go      a statement without its values
 //	params.go     named parameters
 //	plan.go       transaction control and pragmas within one request
 //	temporary.go  temporary tables within one request

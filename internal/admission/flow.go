@@ -1,0 +1,133 @@
+package admission
+
+import (
+	"container/list"
+	"slices"
+	"time"
+)
+
+const (
+	// quickCost and mediumCost are the highest costs in the classes of these names.
+	quickCost  = 20 * time.Millisecond
+	mediumCost = 200 * time.Millisecond
+	// overrunCost is the cost that is assumed while the long reads of a flow contradict its samples.
+	overrunCost = 10 * time.Second
+	// trialSamples is the number of samples that prove a flow expensive. One is not enough, because the first read
+	// may have had to build an index or to fill a cache.
+	trialSamples = 2
+	// maxFlowLong is the number of long reads at which a flow starts no further reads. It is below the limits of the
+	// classes, so that a single flow cannot make reads keep their slots.
+	maxFlowLong = 32
+	// keptFlows is the number of idle flows that are always remembered.
+	keptFlows = 2048
+)
+
+// flow is the state of the reads of one Kind. It is guarded by Cores.mu.
+type flow struct {
+	kind Kind
+	// samples holds the latest running times, newest first. The first sampled of them are set.
+	samples   [3]time.Duration
+	sampled   int
+	sampledAt time.Time
+
+	// cost is the expected running time of the next read, and class is where that read waits.
+	cost  time.Duration
+	class *class
+
+	waiters list.List // a *Turn for each waiting read, oldest first
+	holding int       // the number of reads that hold a slot
+	long    int       // the number of running reads that have lost their slot
+	// served is the time on the clock of the class up to which the flow has had its share.
+	served time.Duration
+}
+
+// observe records the running time of a read. Reads that overlap yield a single sample, because one stall of the
+// machine delays all of them.
+func (f *flow) observe(began, now time.Time, ran time.Duration) {
+	if began.Before(f.sampledAt) {
+		f.samples[0] = min(f.samples[0], ran)
+		return
+	}
+	copy(f.samples[1:], f.samples[:])
+	f.samples[0] = ran
+	f.sampled = min(f.sampled+1, len(f.samples))
+	f.sampledAt = now
+}
+
+// measured returns the lowest sample, because a busy machine only ever adds to a running time. Without samples, it
+// returns quickCost.
+func (f *flow) measured() time.Duration {
+	if f.sampled == 0 {
+		return quickCost
+	}
+	return max(slices.Min(f.samples[:f.sampled]), time.Microsecond)
+}
+
+// estimate returns the class and the cost of the next read.
+func (f *flow) estimate(slots int) (classID, time.Duration) {
+	cost := f.measured()
+	cheap := f.sampled > 0 && cost <= quickCost
+	proven := cheap || f.sampled >= trialSamples
+	switch {
+	case f.long >= slots, f.long > 0 && !proven:
+		return slow, max(cost, overrunCost)
+	case !proven:
+		return trial, cost
+	case cheap:
+		return quick, cost
+	case cost <= mediumCost:
+		return medium, cost
+	}
+	return slow, cost
+}
+
+// mayStart reports whether the flow's own limits allow another read.
+func (f *flow) mayStart() bool { return f.holding < f.class.flowSlots && f.long < maxFlowLong }
+
+// due returns the time on the clock of the class at which the flow has earned its next read.
+func (f *flow) due() time.Duration { return f.served + f.cost }
+
+func (f *flow) oldest() *Turn { return f.waiters.Front().Value.(*Turn) }
+func (f *flow) newest() *Turn { return f.waiters.Back().Value.(*Turn) }
+
+// flowTable remembers a bounded number of flows. It is guarded by Cores.mu.
+type flowTable struct {
+	byKind map[Kind]*flow
+	added  int // the number of flows that were added since the last call of trim
+}
+
+// get returns the flow of the given kind, which it adds if necessary.
+func (t *flowTable) get(kind Kind) *flow {
+	if f := t.byKind[kind]; f != nil {
+		return f
+	}
+	if t.added == keptFlows {
+		t.trim()
+	}
+	f := &flow{kind: kind}
+	t.byKind[kind] = f
+	t.added++
+	return f
+}
+
+// trim forgets the idle flows that were used least recently. It limits the quick flows and the others separately, so
+// that no number of expensive kinds displaces a cheap one.
+func (t *flowTable) trim() {
+	t.added = 0
+	var cheap, others []*flow
+	for _, f := range t.byKind {
+		switch {
+		case f.waiters.Len()+f.holding+f.long > 0:
+		case f.class.id == quick:
+			cheap = append(cheap, f)
+		default:
+			others = append(others, f)
+		}
+	}
+	for _, idle := range [][]*flow{cheap, others} {
+		slices.SortFunc(idle, func(a, b *flow) int { return b.sampledAt.Compare(a.sampledAt) })
+		for _, f := range idle[min(len(idle), keptFlows):] {
+			delete(t.byKind, f.kind)
+		}
+	}
+}
