@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 
@@ -47,6 +49,19 @@ func statusOf(code fault.Code) int {
 		return statuses[code]
 	}
 	return http.StatusInternalServerError
+}
+
+// statusCallerLeft is nginx's status for a request that its client has canceled. It is never sent.
+const statusCallerLeft = 499
+
+// countedStatus returns the status under which the metrics count a response. A scan that ends because its caller has
+// left is no failure of the node.
+func countedStatus(w *response, r *request) int {
+	failedScan := w.status == http.StatusServiceUnavailable && r.route != nil && r.scans()
+	if failedScan && errors.Is(r.Context().Err(), context.Canceled) {
+		return statusCallerLeft
+	}
+	return w.status
 }
 
 // errorSummary holds the JSON fields that every error has. The error of a single batch item has only these

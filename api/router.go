@@ -317,7 +317,7 @@ func (rr *router) finish(x *exchange, measured *metrics.Route, start time.Time) 
 			logSlow(w, r, took)
 		}
 	}
-	measured.Count(w.status)
+	measured.Count(countedStatus(w, r))
 	if r.write.Replayed {
 		rr.metrics.Replays.Inc()
 	}

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -44,6 +46,30 @@ func TestStatementTimeout(t *testing.T) {
 	for _, bad := range []string{"0", "-1", "1s", "1.5", "604800001"} {
 		f.do("POST", "/v1/sql/exec", body("DELETE FROM t"), headers{timeoutHeader: bad}).has(t, 400, timeoutHeader+" is")
 	}
+}
+
+func TestCanceledQueryOnAnIdleNodeIsNoFailure(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	body := strings.NewReader(fmt.Sprintf(`{"sql":%q}`, queryForever))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+f.addr+"/v1/sql/query", body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set(timeoutHeader, "600000")
+	go func() {
+		if res, err := f.client.Do(req); err == nil {
+			res.Body.Close()
+		}
+	}()
+	testenv.Eventually(t, "the query runs", func() bool { return f.node.Queues()["reads"].Used == 1 })
+	leave()
+	testenv.Eventually(t, "the query counts as canceled", func() bool {
+		return strings.Contains(f.get("/v1/metrics").body, `{code="499",method="POST",route="/v1/sql/query"} 1`)
+	})
+	f.get("/v1/metrics").contains(t, `kissvdb_requests_abandoned_total{queue="reads"} 0`)
 }
 
 func TestAbort(t *testing.T) {
