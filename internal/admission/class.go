@@ -115,11 +115,14 @@ func (c *class) isBackedUp(f *flow, now time.Time) bool {
 	})
 }
 
+// isLosingWork reports whether many callers give up, and their reads are long enough to be cut off.
+func (c *class) isLosingWork(now time.Time) bool { return c.id != quick && c.patience.isShort(now) }
+
 // slotEnd returns when t loses its slot. While many callers give up, an expensive read keeps the slot for as long as
 // they would wait, because reads that share the processor would all finish too late.
 func (c *class) slotEnd(t *Turn, now time.Time) time.Time {
 	hold := c.holdTime
-	if c.id != quick && c.patience.isShort(now) {
+	if c.isLosingWork(now) {
 		hold = max(hold, min(c.patience.longest, c.patience.shortUntil.Sub(t.granted)))
 	}
 	return t.granted.Add(hold)

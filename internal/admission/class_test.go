@@ -159,6 +159,7 @@ func TestImpatientOverloadKeepsCapacity(t *testing.T) {
 		bystanders bool
 	}{
 		"one processor":      {1, 1, 400 * ms, false},
+		"half a processor":   {1, 1, 800 * ms, false},
 		"two processors":     {2, 1, 400 * ms, false},
 		"several kinds":      {2, 10, 400 * ms, false},
 		"unknown kinds":      {2, 1 << 30, 400 * ms, false},
@@ -167,7 +168,7 @@ func TestImpatientOverloadKeepsCapacity(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onMachine(t, load.processors, func(t *testing.T, m *machine) {
-				const duration = 20 * time.Second
+				duration := max(20*time.Second, 50*load.work)
 				possible := load.processors * int64(duration/load.work)
 				var served atomic.Int64
 				for i := range 3 * int(possible) {

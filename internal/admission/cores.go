@@ -87,10 +87,10 @@ func (c *Cores) arrive(t *Turn, kind Kind) bool {
 	defer c.mu.Unlock()
 	now := time.Now()
 	f := c.flows.get(kind)
-	c.classify(f)
+	c.classify(f, now)
 	t.flow, t.arrived = f, now
 	switch {
-	case len(f.class.holders) < c.slots && f.mayStart(): // serve has left no waiter that could use the slot.
+	case len(f.class.holders) < c.slots && f.mayStart() && f.waiters.Len() == 0:
 		c.start(t, now)
 	case t.refusable && fillsQueue(int64(c.stats.Waiting)) && f.class.isBackedUp(f, now):
 		c.stats.Refused++
@@ -103,12 +103,16 @@ func (c *Cores) arrive(t *Turn, kind Kind) bool {
 }
 
 // classify updates the cost of f, and moves f with its waiters to the class for that cost.
-func (c *Cores) classify(f *flow) {
+func (c *Cores) classify(f *flow, now time.Time) {
 	id, cost := f.estimate(c.slots)
 	to := &c.classes[id]
 	if to != f.class && f.waiters.Len() > 0 {
 		f.class.removeFlow(f)
 		to.addFlow(f)
+	}
+	to.patience.advance(now)
+	if to != f.class || !to.isLosingWork(now) {
+		f.width = to.flowSlots
 	}
 	f.class, f.cost = to, cost
 }
@@ -183,7 +187,7 @@ func (c *Cores) reclaim(class *class, now time.Time) {
 		t.state = turnLong
 		t.flow.long++
 		c.long++
-		c.classify(t.flow)
+		c.classify(t.flow, now)
 	}
 }
 
@@ -228,7 +232,7 @@ func (c *Cores) end(t *Turn, left bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if c.stats.Used >= c.stats.Capacity || c.booked.After(now) {
+	if c.isBusy(t.flow, now) {
 		c.busyAt = now
 	}
 	abandoned := left && now.Sub(c.busyAt) <= noticeTime
@@ -252,6 +256,12 @@ func (c *Cores) end(t *Turn, left bool) {
 	c.serve(now)
 }
 
+// isBusy reports whether all slots are busy. That includes slots whose running time is used up by streams, or which f
+// has to leave empty while its reads wait.
+func (c *Cores) isBusy(f *flow, now time.Time) bool {
+	return c.stats.Used >= c.stats.Capacity || c.booked.After(now) || f.isNarrowed() && f.waiters.Len() > 0
+}
+
 // finish removes t from the running reads, and learns from its running time.
 func (c *Cores) finish(t *Turn, left bool, now time.Time) {
 	f := t.flow
@@ -268,8 +278,9 @@ func (c *Cores) finish(t *Turn, left bool, now time.Time) {
 	}
 	if !left {
 		t.class.noteSuccess(t)
+		f.widen(t, now)
 	}
-	c.classify(f)
+	c.classify(f, now)
 }
 
 // abandon records that the caller of t has given up on a busy node.
@@ -279,6 +290,7 @@ func (c *Cores) abandon(t *Turn, now time.Time) {
 		return // The caller has had a part of its result, so nothing is known about its patience.
 	}
 	t.class.noteLoss(t, now)
+	t.flow.narrow(t, now)
 	c.refuseOverdue(t.flow, now)
 }
 

@@ -37,6 +37,10 @@ type flow struct {
 	waiters list.List // a *Turn for each waiting read, oldest first
 	holding int       // the number of reads that hold a slot
 	long    int       // the number of running reads that have lost their slot
+	// width is the number of slots that the flow may hold. It is lowered only while many callers give up, and was last
+	// lowered at narrowedAt.
+	width      int
+	narrowedAt time.Time
 	// served is the time on the clock of the class up to which the flow has had its share.
 	served time.Duration
 }
@@ -68,8 +72,9 @@ func (f *flow) estimate(slots int) (classID, time.Duration) {
 	cost := f.measured()
 	cheap := f.sampled > 0 && cost <= quickCost
 	proven := cheap || f.sampled >= trialSamples
+	suspect := f.long > 0 || f.holding > 0 && f.class.id == slow
 	switch {
-	case f.long >= slots, f.long > 0 && !proven:
+	case f.long >= slots, suspect && !proven:
 		return slow, max(cost, overrunCost)
 	case !proven:
 		return trial, cost
@@ -82,7 +87,28 @@ func (f *flow) estimate(slots int) (classID, time.Duration) {
 }
 
 // mayStart reports whether the flow's own limits allow another read.
-func (f *flow) mayStart() bool { return f.holding < f.class.flowSlots && f.long < maxFlowLong }
+func (f *flow) mayStart() bool { return f.holding < f.width && f.long < maxFlowLong }
+
+func (f *flow) isNarrowed() bool { return f.width < f.class.flowSlots }
+
+// narrow lowers the width if the caller of t has left although it had hardly waited. The node may have much less than a
+// processor for each slot, and fewer reads at a time then finish sooner.
+func (f *flow) narrow(t *Turn, now time.Time) {
+	if f.class.isLosingWork(now) && t.granted.After(f.narrowedAt) && t.granted.Sub(t.arrived) < now.Sub(t.granted)/2 {
+		f.width, f.narrowedAt = max(f.width*2/3, 1), now
+	}
+}
+
+// widen raises the width if t, which has succeeded, would also have done so beside one more read.
+func (f *flow) widen(t *Turn, now time.Time) {
+	if !f.isNarrowed() {
+		return
+	}
+	took := now.Sub(t.arrived)
+	if f.class.isPatient(t, now) || took+took/time.Duration(f.width) < f.class.patience.usual*3/4 {
+		f.width++
+	}
+}
 
 // due returns the time on the clock of the class at which the flow has earned its next read.
 func (f *flow) due() time.Duration { return f.served + f.cost }
