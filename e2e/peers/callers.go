@@ -49,6 +49,8 @@ type callers struct {
 	requests []request
 	// patience is the time after which a caller closes its connection.
 	patience time.Duration
+	// cutoff, unless it is zero, is the moment at which all callers leave.
+	cutoff time.Time
 
 	turn    atomic.Int64
 	running sync.WaitGroup
@@ -98,12 +100,47 @@ func (c *callers) wait() calls {
 // call sends the next request, and records the call.
 func (c *callers) call(due time.Time) call {
 	turn := int(c.turn.Add(1))
+	deadline := time.Now().Add(c.patience)
+	if !c.cutoff.IsZero() && c.cutoff.Before(deadline) {
+		deadline = c.cutoff
+	}
+	return c.record(due, func() (int, error) {
+		return c.send(c.nodes[turn%len(c.nodes)], c.requests[turn%len(c.requests)], deadline)
+	})
+}
+
+// An exchange sends a request and reads the response. Its results are those of callers.send.
+type exchange func() (status int, err error)
+
+// once starts n callers, each of which makes one exchange.
+func (c *callers) once(n int, e exchange) {
+	for range n {
+		c.running.Go(func() { c.record(time.Now(), e) })
+	}
+}
+
+// repeat starts n callers, each of which repeats an exchange until ctx ends.
+func (c *callers) repeat(ctx context.Context, n int, e exchange) {
+	for range n {
+		c.running.Go(func() {
+			for ctx.Err() == nil {
+				c.record(time.Now(), e)
+			}
+		})
+	}
+}
+
+// record makes an exchange, and records it as a call.
+func (c *callers) record(due time.Time, e exchange) call {
 	result := call{sent: time.Now(), late: time.Since(due)}
-	status, err := c.send(c.nodes[turn%len(c.nodes)], c.requests[turn%len(c.requests)], result.sent.Add(c.patience))
+	status, err := e()
 	result.ended, result.err = time.Now(), err
 	switch {
 	case err == nil:
 		result.outcome = succeeded
+	case !c.cutoff.IsZero() && !result.ended.Before(c.cutoff):
+		// The departure of the other callers may have caused a refusal at the last moment.
+		result.outcome = abandoned
 	case status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests:
 		result.outcome = refused
 	case errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded):

@@ -25,6 +25,11 @@ func (cs calls) endedIn(start, end time.Time) calls {
 	return slices.DeleteFunc(slices.Clone(cs), func(c call) bool { return c.ended.Before(start) || !c.ended.Before(end) })
 }
 
+// sentSince returns the calls that were sent at start or later.
+func (cs calls) sentSince(start time.Time) calls {
+	return slices.DeleteFunc(slices.Clone(cs), func(c call) bool { return c.sent.Before(start) })
+}
+
 // rate returns the successes per second from start until end, counted by the time of the response.
 func (cs calls) rate(start, end time.Time) float64 {
 	return float64(cs.endedIn(start, end).count(succeeded)) / end.Sub(start).Seconds()
@@ -48,8 +53,11 @@ func latency(c call) float64 {
 	if c.outcome != succeeded {
 		return math.Inf(1)
 	}
-	return c.ended.Sub(c.sent).Seconds() * 1000
+	return elapsed(c)
 }
+
+// elapsed returns the duration of a call in milliseconds, whatever its outcome.
+func elapsed(c call) float64 { return c.ended.Sub(c.sent).Seconds() * 1000 }
 
 // lateness returns the milliseconds by which the generator missed the scheduled time of a call.
 func lateness(c call) float64 { return c.late.Seconds() * 1000 }

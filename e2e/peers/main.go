@@ -8,6 +8,9 @@
 //	peers -kissvdb PROGRAM failover   how long writes stall when the leader is lost
 //	peers -kissvdb PROGRAM network    puts and catching up when the nodes are far apart
 //	peers -kissvdb PROGRAM overload   expensive requests beyond the capacity; streams that resume
+//	peers -kissvdb PROGRAM bystanders cheap requests beside the loads of another user
+//	peers -kissvdb PROGRAM uploads    large uploads over HTTP/2
+//	peers -kissvdb PROGRAM far-sql    SQL writes when the nodes are far apart
 //
 // It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
 // these into tables. It is a module of its own, so that KissVDB does not depend on etcd or Redis.
@@ -34,14 +37,16 @@ var (
 	count    = flag.Int("count", 3, "number of runs")
 	duration = flag.Duration("duration", 2*time.Second, "duration of a run of a load")
 	keys     = flag.Int("keys", 100_000, "number of keys of a load")
-	only     = flag.String("only", "", "run only the trials of network or overload whose names contain one of these, such as 80ms/etcd or find,text")
+	only     = flag.String("only", "", "run only the trials or rows whose names contain one of these, such as 80ms/etcd or find,text")
+
+	loadTime = flag.Duration("load", 10*time.Second, "duration of each load of bystanders")
 
 	overloadTime = flag.Duration("overload", 10*time.Second, "duration of an overload; 0 omits it")
 	patientTime  = flag.Duration("patient", 3*time.Second, "how long the patient callers of overload send requests; 0 omits them")
 	patients     = flag.Int("callers", 1000, "number of patient callers")
 	factor       = flag.Float64("factor", 4, "the rate of an overload, as a multiple of the capacity")
 	allNodes     = flag.Bool("all", false, "send the requests of overload to all nodes instead of the leader")
-	verbose      = flag.Bool("v", false, "print the calls of overload second by second")
+	verbose      = flag.Bool("v", false, "print the calls of overload and bystanders second by second")
 )
 
 // selected reports whether -only selects the named trial.
@@ -97,8 +102,14 @@ func run(ctx context.Context, mode string) error {
 		return measureNetworks(ctx, self, dir)
 	case "overload":
 		return measureOverloads(ctx, self, dir)
+	case "bystanders":
+		return measureBystanders(ctx, dir)
+	case "uploads":
+		return measureUploads(ctx, dir)
+	case "far-sql":
+		return measureFarSQL(ctx, dir)
 	}
-	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover|network|overload")
+	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover|network|overload|bystanders|uploads|far-sql")
 }
 
 // with starts clusters, calls measure, and stops them again.

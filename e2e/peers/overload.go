@@ -11,6 +11,10 @@ import (
 )
 
 const (
+	// These are the values of GOMEMLIMIT in a container of 512 MiB, and under Compose.
+	smallMemory   = "460MiB"
+	composeMemory = "900MiB"
+
 	capacityCallers = 32
 	shortPatience   = 3 * time.Second
 	longPatience    = time.Minute
@@ -34,7 +38,7 @@ func measureOverloads(ctx context.Context, self, dir string) error {
 	run := func(name, product string, measure func(context.Context, *cluster) (string, error)) error {
 		name += "/" + product
 		for i := 0; i < *count && selected(name); i++ {
-			result, err := withSmallCluster(ctx, product, self, dir, measure)
+			result, err := withLimitedCluster(ctx, product, smallMemory, self, dir, measure)
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
@@ -50,9 +54,9 @@ func measureOverloads(ctx context.Context, self, dir string) error {
 	return run("resume", "kissvdb", measureResume)
 }
 
-// withSmallCluster measures a new cluster whose nodes have the memory limit of a container of 512 MiB.
-func withSmallCluster(
-	ctx context.Context, product, self, parent string, measure func(context.Context, *cluster) (string, error),
+// withLimitedCluster measures a new cluster whose nodes have the given GOMEMLIMIT.
+func withLimitedCluster(
+	ctx context.Context, product, memory, self, parent string, measure func(context.Context, *cluster) (string, error),
 ) (string, error) {
 	dir, err := os.MkdirTemp(parent, "")
 	if err != nil {
@@ -65,7 +69,7 @@ func withSmallCluster(
 		c, option = newEtcd(self, dir, freeAddresses(2*size)), "--quota-backend-bytes=8589934592"
 	}
 	for _, n := range c.nodes {
-		n.args, n.env = append(n.args, option), []string{"GOMEMLIMIT=460MiB"}
+		n.args, n.env = append(n.args, option), []string{"GOMEMLIMIT=" + memory}
 	}
 	defer c.stop()
 	if err := c.start(); err != nil {
