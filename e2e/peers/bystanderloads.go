@@ -19,12 +19,14 @@ const megabyte = 1_000_000
 
 // A disturbance is the load of one user. It is a row of the table of bystanders.
 type disturbance struct {
-	name string
-	// prepare writes the data of the load, and encodes its requests.
-	prepare func(context.Context, *scene) (starter, error)
+	name    string
+	prepare preparer
 	// omits reports whether a bystander does not run beside this load.
 	omits func(bystander) bool
 }
+
+// A preparer writes the data of a load, and encodes its requests.
+type preparer func(context.Context, *scene) (starter, error)
 
 // A starter starts the callers of a load. The context ends at the cutoff of the scene.
 type starter func(context.Context, *callers)
@@ -43,8 +45,9 @@ func disturbances() []disturbance {
 		{"sql-lock", writesBehindLock, nobody},
 		{"no-majority", writesWithoutMajority, writers},
 		{"downloads", slowDownloads, nobody},
-		{"stalled-http1", stalledUploads(overHTTP1), nobody},
-		{"stalled-http2", stalledUploads(overHTTP2), nobody},
+		// Filling all these sockets at once would keep this process from sending the bystanders' requests on time.
+		{"stalled-http1", stalledUploads(overHTTP1, 5*time.Millisecond), nobody},
+		{"stalled-http2", stalledUploads(overHTTP2, 0), nobody},
 		{"resume", resumingStreams, nobody},
 		{"backup", backups, nobody},
 	}
@@ -170,8 +173,8 @@ func (s *scene) downloads(n int, path string, byteTime time.Duration) (starter, 
 }
 
 // stalledUploads sends puts that lack their last byte. A put that the node ends is not repeated.
-func stalledUploads(newTransport func() *http.Transport) func(context.Context, *scene) (starter, error) {
-	const clients, uploadsPerClient = 3, 200
+func stalledUploads(newTransport func() *http.Transport, interval time.Duration) preparer {
+	const clients, uploads = 3, 600
 	return func(ctx context.Context, s *scene) (starter, error) {
 		unfinished := `{"value":"` + valueOfSize(megabyte) + `"`
 		transports := series(clients, func(int) *http.Transport { return newTransport() })
@@ -181,8 +184,9 @@ func stalledUploads(newTransport func() *http.Transport) func(context.Context, *
 			}
 		}
 		return func(ctx context.Context, c *callers) {
-			for _, t := range transports {
-				c.once(uploadsPerClient, func() (int, error) { return stall(ctx, t, s.target, unfinished) })
+			for i := 0; i < uploads && ctx.Err() == nil; i++ {
+				time.Sleep(time.Until(s.start.Add(time.Duration(i) * interval)))
+				c.once(1, func() (int, error) { return stall(ctx, transports[i%clients], s.target, unfinished) })
 			}
 		}, nil
 	}

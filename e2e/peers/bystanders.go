@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -83,6 +84,7 @@ func (d disturbance) measure(ctx context.Context, c *cluster) (row, error) {
 	}
 
 	present := slices.DeleteFunc(bystanders(), d.omits)
+	runtime.GC() // The garbage of the preparation must not be collected during the measurement.
 	s.start = time.Now().Add(leadTime)
 	s.end = s.start.Add(*loadTime)
 	s.cutoff = s.end.Add(graceTime)
@@ -97,7 +99,10 @@ func (d disturbance) measure(ctx context.Context, c *cluster) (row, error) {
 	mib := peak()
 	all := load.wait()
 	all.printSeconds(d.name, s.start)
-	return row{d.name, fmt.Sprintf("%s %d peak-MiB", s.achieved(all), mib), awaitCells()}, ctx.Err()
+	cells := awaitCells()
+	// If the gets were sent late, a part of each latency is due to this process and not to the node.
+	late := cells["get"].percentile(99, lateness)
+	return row{d.name, fmt.Sprintf("%s %d peak-MiB %.0f late-p99-ms", s.achieved(all), mib, late), cells}, ctx.Err()
 }
 
 // callers returns callers that wait for their responses until the cutoff.
