@@ -90,6 +90,22 @@ func TestFollowerThatNeverCatchesUp(t *testing.T) {
 	}
 }
 
+func TestBystanderCellShowsEveryOutcome(t *testing.T) {
+	for figures, want := range map[string]string{
+		"100 calls 12 p99-ms 0 failed 0 unanswered":    "12.0\n",
+		"100 calls 12 p99-ms 1 failed 0 unanswered":    "12.0 (1 failed)\n",
+		"100 calls 9000 p99-ms 0 failed 80 unanswered": "at least 9,000\n",
+		"0 calls 0 p99-ms 0 failed 0 unanswered":       "n/a\n",
+	} {
+		r := results{}
+		r.parse("BenchmarkCell 1 " + figures)
+		cell, _ := r.Sub("Cell")
+		if got, err := render("bystander", cell); got != want || err != nil {
+			t.Errorf("%s: got %q, %v", figures, got, err)
+		}
+	}
+}
+
 func TestBusyMachineIsRefused(t *testing.T) {
 	for idleShare, refused := range map[float64]bool{0.95: false, 0.5: true} {
 		total := 0.0

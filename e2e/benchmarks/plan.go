@@ -16,7 +16,7 @@ type size struct {
 	runs      int // how often most measurements are repeated
 	failovers int
 	duration  time.Duration // the length of each run under load
-	overload  time.Duration // the length of each overload
+	overload  time.Duration // the length of each overload, and of each load beside the bystanders
 	keys      int
 	megabytes int // the amount of data for BenchmarkDiskWrites
 }
@@ -92,6 +92,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 	overload := command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb), option("count", 1),
 		option("duration", 2*s.duration), option("overload", s.overload),
 		option("patient", 2*s.duration), option("callers", s.keys/100), "overload"}}
+	bystanders := command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb), option("count", 1),
+		option("duration", 2*s.duration), option("load", s.overload), "bystanders"}}
 	hnswlib := command{
 		// Give hnswlib huge pages, because KissVDB uses them too.
 		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"},
@@ -143,6 +145,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		{"failover", "", []command{peers("failover", s.failovers, 0)}},
 		{"network", "", []command{peers("network", s.runs, 0)}},
 		{"overload", "", []command{overload}},
+		{"bystanders", "", []command{bystanders}},
+		{"uploads", "", []command{peers("uploads", s.runs, 0)}},
 		{"recovery", "", []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
 	}
 }
