@@ -3,6 +3,7 @@
 // slots for reads by Cores. See docs/decisions/0051-admission.md.
 //
 //	queue.go     a weighted semaphore whose waiters may give up
+//	spare.go     the room through which small callers pass the waiters
 //	patience.go  what a queue has learned from the callers that gave up
 //	cores.go     slots for CPU-bound reads, which long reads cannot keep
 //	kind.go      the hash that tells kinds of reads apart
@@ -120,14 +121,6 @@ func (q *Queue) TryAcquire(weight int64) *Grant {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.tryAcquire(weight)
-}
-
-// CheckRoom returns the error of Acquire if the queue is full. It lets a caller refuse a request before any work is
-// spent on it.
-func (q *Queue) CheckRoom() error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.checkRoom()
 }
 
 // Take grants the given weight at once, even if that exceeds the capacity. It accounts for a resource that is

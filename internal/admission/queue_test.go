@@ -270,9 +270,6 @@ func TestFullQueue(t *testing.T) {
 			wg.Go(func() { c.call(q, forever) })
 		}
 		time.Sleep(MinWait)
-		if err := q.CheckRoom(); !fault.Is(err, fault.Overloaded) {
-			t.Errorf("the check of a full queue returned %v, want a refusal", err)
-		}
 		if _, err := q.Acquire(t.Context(), 1); !fault.Is(err, fault.Overloaded) {
 			t.Errorf("a full queue returned the error %v, want a refusal", err)
 		}
