@@ -150,8 +150,8 @@ func (q *queue) due() bool {
 	return slices.ContainsFunc(q.items, isDue)
 }
 
-// A proposal of up to smallBytes may overtake larger proposals in the queue. overtakingBytes limits the total size
-// of the overtaking proposals in one batch.
+// Proposals may overtake a large proposal that has to wait for the next batch. overtakingBytes limits their total size
+// in one batch. Proposals of up to smallBytes have such an allowance of their own, so that no others displace them.
 const (
 	smallBytes      = 16 << 10
 	overtakingBytes = 64 << 10
@@ -166,16 +166,23 @@ func (q *queue) take(limit int) []*proposal {
 	defer q.mu.Unlock()
 	var batch, overtaken []*proposal
 	bytes, records, n := 0, 0, 0
+	allowance := 0 // what is left of overtakingBytes for the proposals that are not small
 	for _, p := range q.items {
-		fits := len(batch) == 0 || bytes+p.bytes <= limit && records+len(p.records) <= session.MaxRecords
+		fewRecords := records+len(p.records) <= session.MaxRecords
+		fits := len(batch) == 0 || bytes+p.bytes <= limit && fewRecords
 		small := p.bytes <= smallBytes
 		if small && !fits {
 			break
 		}
 		n++
-		if !small && (!fits || len(overtaken) > 0) {
+		switch {
+		case small || fits && len(overtaken) == 0:
+		case p.bytes <= allowance && fewRecords:
+			allowance -= p.bytes
+			limit += p.bytes
+		default:
 			if len(overtaken) == 0 {
-				limit = bytes + overtakingBytes
+				limit, allowance = bytes+overtakingBytes, overtakingBytes
 			}
 			overtaken = append(overtaken, p)
 			continue

@@ -42,6 +42,21 @@ func TestSmallRecordsOvertakeLargeRecords(t *testing.T) {
 	}
 }
 
+func TestMediumRecordsOvertakeBesideSmallRecords(t *testing.T) {
+	const large, medium, small = 4 * entryBytes, overtakingBytes / 2, smallBytes
+	q := newQueue()
+	for _, size := range []int{large, large, medium, medium, medium, small, small, small, small} {
+		if err := q.put(newProposal([][]byte{recordOf(size)}, session.Ticket{})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, want := range []int{large + 2*medium + 4*small, large, medium, 0} {
+		if got := sizeOf(q.take(entryBytes)); got != want {
+			t.Fatalf("entry %d has %d bytes, want %d", i, got, want)
+		}
+	}
+}
+
 func TestQueueDropsAbandoned(t *testing.T) {
 	q := newQueue()
 	first, second := newProposal([][]byte{{1}}, session.Ticket{}), newProposal([][]byte{{2}}, session.Ticket{})
