@@ -8,6 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/resources"
 )
@@ -43,12 +44,17 @@ type gates struct {
 	sql, writes *writeGate
 }
 
+// readSlots leaves one of the scheduler's processors to the log and to cheap requests.
+func readSlots() int { return max(resources.Processors()-1, 2) }
+
+// SQLReaders returns the number of read connections with which a cheap SQL query never waits for the connections of
+// expensive queries and streams.
+func SQLReaders() int { return admission.MaxRunning(readSlots()) + sqlite.MaxStreams }
+
 // newGates returns empty queues. batchBytes is replication.Replica.BatchBytes.
 func newGates(batchBytes func() int) *gates {
-	// Leave one of the scheduler's processors to the log and to cheap requests.
-	slots := max(resources.Processors()-1, 2)
 	return &gates{
-		reads:  admission.NewCores("their turn to search the data", slots),
+		reads:  admission.NewCores("their turn to search the data", readSlots()),
 		sql:    newWriteGate("their turn to write to the SQL database", sqlWindow, batchBytes),
 		writes: newWriteGate("their turn to write", writeWindow, batchBytes),
 	}

@@ -43,7 +43,8 @@ func shareFiles(limit int) fileShares {
 	part := func(of, least, most int) int { return min(max(limit/of, least), most) }
 	s := fileShares{
 		limit: limit,
-		spare: part(64, 8, 256), peers: part(16, 32, 1024), collections: part(32, 4, 16384), queries: part(80, 2, 64),
+		spare: part(64, 8, 256), peers: part(16, 32, 1024), collections: part(32, 4, 16384),
+		queries: part(80, 2, node.SQLReaders()),
 	}
 	rest := otherFiles + s.spare + s.peers + s.collections + s.queries*sqlite.FilesPerReader
 	s.clients = max(min(limit/4*3, limit-rest), limit/4)

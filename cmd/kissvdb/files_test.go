@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -19,6 +20,15 @@ func TestShareFiles(t *testing.T) {
 		if limit >= 1024 && s.clients != limit/4*3 || s.clients < limit/4 {
 			t.Errorf("%d: %d for clients", limit, s.clients)
 		}
+	}
+}
+
+// TestQueriesFollowTheCores checks that a large machine has connections left when its slots for reads are all taken.
+func TestQueriesFollowTheCores(t *testing.T) {
+	const processors = 64
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))
+	if s := shareFiles(1 << 20); s.queries < 4*processors {
+		t.Errorf("%d processors get %d connections for queries", processors, s.queries)
 	}
 }
 

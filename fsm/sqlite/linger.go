@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
-// A stream whose client has paused for long lingers: it keeps its connection, its place among the maxStreams and its
+// A stream whose client has paused for long lingers: it keeps its connection, its place among the MaxStreams and its
 // version of the database, but only for as long as nothing else needs them.
 
 // lingerPoll is how often a lingering stream looks at the database and its disk. It is much shorter than MaxGapWait,

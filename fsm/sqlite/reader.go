@@ -50,7 +50,7 @@ func newReaders(loc location, limit int) *readers {
 	return &readers{
 		location:   loc,
 		running:    make(chan struct{}, limit),
-		streams:    make(chan struct{}, maxStreams),
+		streams:    make(chan struct{}, MaxStreams),
 		lingering:  make(chan *Reader),
 		pins:       map[*Pin]struct{}{},
 		cacheLimit: maxCacheLimit,

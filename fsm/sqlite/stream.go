@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// maxStreams is how many of the running queries may be streams. The limit keeps slow clients from
+	// MaxStreams is how many of the running queries may be streams. The limit keeps slow clients from
 	// occupying all read connections.
-	maxStreams = defaultReaders / 4
+	MaxStreams = defaultReaders / 4
 	// maxPinnedPages is how many pages the WAL may grow by while a stream prevents it from
 	// restarting.
 	maxPinnedPages = 4 << 30 / pageSize
@@ -27,7 +27,7 @@ var errWALPinned = fault.New(fault.Overloaded,
 	"%d GiB were written while this query was streaming, and cannot be checkpointed until it ends: "+
 		"read the rows in smaller parts, or faster", maxPinnedPages*pageSize>>30)
 
-var errStreams = fault.New(fault.Overloaded, "this node is already streaming %d queries", maxStreams)
+var errStreams = fault.New(fault.Overloaded, "this node is already streaming %d queries", MaxStreams)
 
 // Sink receives the rows of a stream. An error from Flush ends the stream.
 type Sink interface {
@@ -57,7 +57,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	return r.explain(left, err)
 }
 
-// collect is the fallback of Stream when maxStreams streams are already running. It buffers the whole
+// collect is the fallback of Stream when MaxStreams streams are already running. It buffers the whole
 // result, within the limits of Query, and passes it to the Sink without waiting for the client.
 func (r *Reader) collect(ctx context.Context, x *record.SQLStatement, out Sink) error {
 	res, err := r.Query(ctx, &Query{SQLStatement: *x})

@@ -36,8 +36,8 @@ type class struct {
 	excused  time.Time     // waiters that arrived up to this time are not refused because others give up
 }
 
-// newClasses returns the classes. Their limits on long reads leave some of the 64 connections for SQL queries to the
-// holders of slots.
+// newClasses returns the classes. The cheaper classes allow more long reads, so that the long reads of the
+// expensive classes cannot make cheap reads keep their slots.
 func newClasses(slots int) [classCount]class {
 	return [...]class{
 		{id: quick, holdTime: 50 * time.Millisecond, maxLong: 44, flowSlots: slots},
@@ -46,6 +46,9 @@ func newClasses(slots int) [classCount]class {
 		{id: slow, holdTime: 2 * time.Second, maxLong: 36, flowSlots: slots},
 	}
 }
+
+// MaxRunning returns how many reads a Cores with the given number of slots runs at most.
+func MaxRunning(slots int) int { return newClasses(slots)[quick].maxLong + int(classCount)*slots }
 
 func (c *class) addFlow(f *flow) {
 	f.served = c.clock
