@@ -40,6 +40,8 @@ const (
 	// A client that gives up while its request waits goes unnoticed until the body has been read. net/http then
 	// gets leaveNotice to find the connection closed, before any work is spent on the body.
 	leaveNotice = time.Millisecond
+	// briefWait is how long a request may wait for a slot of its token if its unread data has no room.
+	briefWait = 100 * time.Millisecond
 )
 
 // bodyLimits holds the size and time limits for request bodies.
@@ -134,7 +136,7 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if err := b.correctKind(r); err != nil {
+	if err := b.correctKind(r, b.buf); err != nil {
 		return nil, err
 	}
 	err = b.reserveCopies(r, len(b.buf))
@@ -142,17 +144,16 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	return b.buf, err
 }
 
-// correctKind makes the request an SQL write in the memory budget if the body so far shows that it is one.
-func (b *bodyReader) correctKind(r *http.Request) error {
+// correctKind makes the request an SQL write in the memory budget if the given start of its content shows that it is one.
+func (b *bodyReader) correctKind(r *http.Request, start []byte) error {
 	transfer := &b.w.transfer
-	if b.writesSQL == nil || len(b.buf) <= smallTransfer || transfer.Kind() == budget.SQLWrites || !b.writesSQL(b.buf) {
+	if b.writesSQL == nil || len(start) <= smallTransfer || transfer.Kind() == budget.SQLWrites || !b.writesSQL(start) {
 		return nil
 	}
-	if transfer.Held() == 0 {
-		transfer.SetKind(budget.SQLWrites)
+	if transfer.SetKind(budget.SQLWrites) {
 		return nil
 	}
-	transfer.Urgent = continuesTransaction(r, b.buf)
+	transfer.Urgent = continuesTransaction(r, start)
 	ctx, cancel := context.WithTimeout(r.Context(), b.limits.timeout)
 	defer cancel()
 	return transfer.MoveToSQL(ctx, int64(cap(b.buf)))
@@ -206,7 +207,7 @@ func (b *bodyReader) grow(r *http.Request) error {
 	}
 	next := min(size, smallTransfer)
 	if b.w.transfer.Held() == 0 {
-		if err := b.correctKind(r); err != nil {
+		if err := b.correctKind(r, b.buf); err != nil {
 			return err
 		}
 	}
@@ -238,6 +239,9 @@ func (b *bodyReader) decompress(r *http.Request, c coding.Coding) error {
 		return b.errTooLarge()
 	}
 	if err == nil && size > smallTransfer {
+		if err := b.correctKind(r, content.Bytes()); err != nil {
+			return err
+		}
 		if err := b.reserveCopies(r, int(size)); err != nil {
 			return err
 		}
@@ -274,8 +278,7 @@ func (b *bodyReader) reserveCopies(r *http.Request, size int) error {
 func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 	if size > largeBody && !b.large && b.w.meter != nil {
 		b.w.transfer.Yield()
-		enter := func() error { return b.w.meter.enter(access.LargeBodies, b.limits.timeout/2) }
-		if err := b.pause(r, enter); err != nil {
+		if err := b.awaitSlot(r, b.w.meter, access.LargeBodies); err != nil {
 			return err
 		}
 		b.large = true
@@ -286,31 +289,40 @@ func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 	}
 	b.waited = true
 	b.w.transfer.Urgent = continuesTransaction(r, b.buf)
+	release, err := b.holdUnread(r)
+	if err != nil {
+		return err
+	}
+	defer release()
 	b.w.setReadDeadline(time.Time{})
-	await := func() error { return b.awaitMemory(r.Context(), int64(n), int64(expected)) }
-	if err := b.pause(r, await); err != nil {
+	if err := b.awaitMemory(r.Context(), int64(n), int64(expected)); err != nil {
 		return err
 	}
 	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
 	return nil
 }
 
-// pause calls wait, during which the body is not read. The data that arrives meanwhile is charged to the memory budget,
-// and the request is refused if that data has no room.
-func (b *bodyReader) pause(r *http.Request, wait func() error) error {
+// holdUnread charges the memory budget for the data that can arrive while the body is not read, until release is called.
+// It fails if that data has no room, unless the waiting uploads may depend on this request.
+func (b *bodyReader) holdUnread(r *http.Request) (release func(), err error) {
 	unread := httpd.Window(r)
 	if r.ContentLength >= 0 {
 		unread = min(unread, r.ContentLength-int64(len(b.buf)))
 	}
-	if b.arrived || unread <= smallTransfer {
-		return wait()
+	if b.arrived || b.w.transfer.Urgent || unread <= smallTransfer {
+		return func() {}, nil
 	}
-	release, err := b.w.budget.HoldUnread(unread)
+	return b.w.budget.HoldUnread(unread)
+}
+
+// awaitSlot waits for a slot in a pool of the request's token, while the body is not read.
+func (b *bodyReader) awaitSlot(r *http.Request, m *meter, pool access.Pool) error {
+	release, err := b.holdUnread(r)
 	if err != nil {
-		return err
+		return m.enter(pool, briefWait)
 	}
 	defer release()
-	return wait()
+	return m.enter(pool, b.limits.timeout/2)
 }
 
 // awaitMemory waits until the request may hold n bytes. The wait does not count against the time for the response.

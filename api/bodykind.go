@@ -40,9 +40,15 @@ func txWritesSQL(start []byte) bool {
 	return hasMember(start, "op", func(depth int, value string) bool { return depth == operationDepth && value == opSQL })
 }
 
+// writeMember matches the beginning of a common write in a Hrana request, even if the statement is cut off.
+var writeMember = regexp.MustCompile(`"sql"\s*:\s*"(\s|\\[nrt])*(?i:insert|replace|update|delete|create)`)
+
 // hranaWritesSQL reports whether the start of a Hrana request has a statement that may need the SQL write lock. That
 // includes every statement that an earlier request has stored.
 func hranaWritesSQL(start []byte) bool {
+	if writeMember.Match(start[:min(len(start), smallTransfer)]) {
+		return true
+	}
 	if bytes.Contains(start, []byte(`"sql_id"`)) && batonMember.Match(start) {
 		return true
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"compress/gzip"
 	"fmt"
 	"io"
 	"net"
@@ -32,6 +33,14 @@ func txOf(operations ...string) string {
 func putOperation(size int) string { return `{"op":"state.put","key":"k",` + valueOfSize(size)[1:] }
 func sqlOperation(size int) string { return `{"op":"sql.exec",` + insertOfSize(size)[1:] }
 
+func compressedRequest(line, body string) string {
+	var zipped bytes.Buffer
+	zipper := gzip.NewWriter(&zipped)
+	io.WriteString(zipper, body)
+	zipper.Close()
+	return strings.Replace(rawRequest(line, zipped.String()), "\r\n", "\r\nContent-Encoding: gzip\r\n", 1)
+}
+
 // patientBudget configures a small budget, and timeouts that do not pass during a test.
 func patientBudget(cfg *Config) {
 	smallBudget(cfg)
@@ -58,20 +67,26 @@ func (f *fixture) wantWrites(t *testing.T, size int) {
 }
 
 func TestWritesBehindTheLockDelayNobody(t *testing.T) {
-	const writes, size = 12, 200_000
-	for name, request := range map[string]string{
-		"exec":         rawRequest("POST /v1/sql/exec", insertOfSize(size)),
-		"tx":           rawRequest("POST /v1/tx", txOf(sqlOperation(size))),
-		"tx, SQL last": rawRequest("POST /v1/tx", txOf(putOperation(size), sqlOperation(1))),
-		"libSQL":       rawRequest("POST /v2/pipeline", hranaBody("DELETE FROM t")+strings.Repeat(" ", size)),
-		"libSQL, long": rawRequest("POST /v2/pipeline", hranaBody("DELETE FROM t"+strings.Repeat(" ", size))),
+	const size = 200_000
+	padding := strings.Repeat(" ", size)
+	for name, c := range map[string]struct {
+		request string
+		writes  int
+	}{
+		"exec":          {rawRequest("POST /v1/sql/exec", insertOfSize(size)), 40},
+		"tx":            {rawRequest("POST /v1/tx", txOf(sqlOperation(size))), 40},
+		"compressed tx": {compressedRequest("POST /v1/tx", txOf(sqlOperation(size))), 40},
+		"libSQL":        {rawRequest("POST /v2/pipeline", hranaBody("DELETE FROM t"+padding)), 40},
+		// These bodies show what they are only when they have arrived.
+		"tx, SQL last":     {rawRequest("POST /v1/tx", txOf(putOperation(size), sqlOperation(1))), 12},
+		"libSQL, SQL last": {rawRequest("POST /v2/pipeline", hranaBody(padding+"DELETE FROM t")), 12},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newSQLTxFixture(t, patientBudget)
 			holder := f.begin(`{"timeout_ms":60000}`)
 			var waiting []net.Conn
-			for i := range writes {
-				waiting = append(waiting, f.stall(request))
+			for i := range c.writes {
+				waiting = append(waiting, f.stall(c.request))
 				testenv.Until(t, func() bool {
 					return f.server.router.budget.Stats().Waiting+f.node.SQL.Transactions().Waiting > i
 				})
@@ -147,16 +162,30 @@ func TestRowLoopOutlivesLackOfMemory(t *testing.T) {
 	}
 }
 
+// TestLargeRowQueriesStayWithinTheBudget checks that the bodies of paused row streams keep further bodies waiting.
+func TestLargeRowQueriesStayWithinTheBudget(t *testing.T) {
+	f := newSQLTxFixture(t, patientBudget)
+	query := `{"sql":"SELECT printf('%500d', value) FROM generate_series(1, 1000000)"}` + strings.Repeat(" ", 1e6)
+	request := strings.Replace(rawRequest("POST "+queryPath, query), "\r\n", "\r\nAccept: "+ndjsonType[0]+"\r\n", 1)
+	if _, err := f.stall(request).Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	var next budget.Transfer
+	next.Init(f.server.router.budget, budget.Reads, nil)
+	if next.TryHold(testBudget/2, 0) {
+		t.Error("another large read was admitted")
+	}
+}
+
 // TestWaitingHTTP2Uploads checks that a connection full of uploads may wait for memory, and that further uploads are
 // refused once their buffers would take too much.
 func TestWaitingHTTP2Uploads(t *testing.T) {
-	t.Parallel()
 	const uploads = 200
-	f := newFixture(t, patientBudget)
+	f := newSQLTxFixture(t, patientBudget)
 	f.client = http2Client(t, 64<<10, nil)
 	wantOK(t, "a health check", f.get("/livez"))
 	body := `{"value":1}` + strings.Repeat(" ", 280_000)
-	release := f.occupy(budget.Writes)
+	release := f.occupy(budget.Writes, budget.SQLWrites)
 	var waiting sync.WaitGroup
 	for range uploads {
 		waiting.Go(func() { wantOK(t, "a waiting upload", f.put("/v1/state/k", body)) })
@@ -172,6 +201,8 @@ func TestWaitingHTTP2Uploads(t *testing.T) {
 	}
 	f.put("/v1/state/k", body).want(t, 503, "overloaded")
 	wantOK(t, "a small put", f.put("/v1/state/k", `{"value":1}`))
+	holder := f.begin(`{"timeout_ms":60000}`)
+	holder.must("INSERT INTO t VALUES ('" + strings.Repeat("h", len(body)) + "')")
 	release()
 	waiting.Wait()
 }

@@ -91,8 +91,7 @@ func (m *meter) admit(r *request, rt *route) error {
 	// Wait for a concurrency slot before checking the rate limits. An earlier request is charged before it
 	// releases its slot, so this order lets the check include the cost of that earlier request.
 	if c.pooled && !c.poolsItself {
-		enter := func() error { return m.enter(c.pool, r.timeout/2) }
-		if err := r.body.pause(r.Request, enter); err != nil {
+		if err := r.body.awaitSlot(r.Request, m, c.pool); err != nil {
 			return err
 		}
 	}

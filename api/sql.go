@@ -80,7 +80,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		rows.Close()
 	})
 	defer closeRows()
-	w.transfer.SetKind(budget.Cursors)
+	w.transfer.SetKind(budget.Cursors) // A query with a large body remains a read, so that later bodies wait for it.
 	w.setOffset(rows.Offset)
 	out := newRowStream(w, format, h.policy, demandWhile(open, rows.Linger))
 	defer out.close()

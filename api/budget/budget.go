@@ -63,7 +63,7 @@ type Budget struct {
 	unread    *admission.Queue // see HoldUnread
 
 	arrivals atomic.Uint64 // the number of transfers that have asked for memory
-	refused  atomic.Uint64 // the number of transfers for which moving or unread had no room
+	refused  atomic.Uint64 // the number of transfers for which unread had no room
 }
 
 // New returns a Budget of size bytes. If size is zero, the budget follows the memory limit of the process. A client
@@ -110,16 +110,11 @@ func (b *Budget) HoldUnread(n int64) (release func(), err error) {
 	b.unread.SetSpare(b.Size() / spareShare)
 	grant := b.unread.TryAcquire(n)
 	if grant == nil {
-		return nil, b.refuse("memory")
+		b.refused.Add(1)
+		return nil, fault.New(fault.Overloaded,
+			"too many uploads wait for memory on this node: try again later, or send fewer requests")
 	}
 	return grant.Release, nil
-}
-
-// refuse counts a transfer that may not wait for resource, and returns its error.
-func (b *Budget) refuse(resource string) error {
-	b.refused.Add(1)
-	return fault.New(fault.Overloaded,
-		"too many large requests wait for %s on this node: try again later, or send fewer requests", resource)
 }
 
 // Stats returns the statistics of all kinds together, in bytes.

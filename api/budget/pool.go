@@ -22,9 +22,8 @@ type pool struct {
 	// freed wakes a transfer that waits for room to grow.
 	freed chan struct{}
 
-	ended      atomic.Uint64 // the number of stalled transfers that were ended
-	usedUp     atomic.Bool
-	lastServed atomic.Pointer[time.Time] // when a transfer last obtained memory
+	ended  atomic.Uint64 // the number of stalled transfers that were ended
+	usedUp atomic.Bool
 
 	mu       sync.Mutex
 	capacity int64

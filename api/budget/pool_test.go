@@ -1,14 +1,13 @@
 package budget
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const testSize, testStall = 8000, 3 * time.Second
@@ -111,42 +110,41 @@ func TestLargeTransferGetsItsTurn(t *testing.T) {
 	})
 }
 
-// TestMoveToSQL checks that writes which turn out to need the SQL write lock are refused only if they would keep other
-// writes waiting for that lock.
+// TestMoveToSQL checks that writes which turn out to need the SQL write lock leave their pool while there is room for
+// them, take a bounded amount of memory, and all succeed once the lock is free.
 func TestMoveToSQL(t *testing.T) {
-	const writes, body = 100, 600
-	for name, c := range map[string]struct {
-		locked      time.Duration
-		wantRefused uint64
-	}{"busy": {0, 0}, "stuck": {20 * time.Second, writes - testSize/movingShare/body}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				b := New(testSize, testStall)
-				holder := newTransfer(b, SQLWrites)
-				holder.TryHold(testSize, 0)
-				time.AfterFunc(c.locked, holder.Release)
-				var transfers sync.WaitGroup
-				for range writes {
-					transfers.Go(func() {
-						transfer := newTransfer(b, Writes)
-						defer transfer.Release()
-						if err := transfer.Hold(t.Context(), body, 0, 15*time.Second); err != nil {
-							t.Errorf("a write has waited for the lock before it needed it: %v", err)
-						}
-						if err := transfer.MoveToSQL(t.Context(), body); fault.Is(err, fault.Overloaded) {
-							return
-						}
-						if err := transfer.Hold(t.Context(), 4*body, 0, time.Minute); err != nil {
-							t.Errorf("a write has failed after its move: %v", err)
-						}
-						time.Sleep(100 * time.Millisecond)
-					})
-				}
-				transfers.Wait()
-				if stats := b.Stats(); stats.Refused != c.wantRefused || stats.Used != 0 {
-					t.Errorf("the statistics are %+v, want %d refusals and no memory in use", stats, c.wantRefused)
+	synctest.Test(t, func(t *testing.T) {
+		const body = 600
+		b := New(testSize, testStall)
+		holder := newTransfer(b, SQLWrites)
+		holder.Take(testSize)
+		var transfers sync.WaitGroup
+		for i := range 100 {
+			transfers.Go(func() {
+				transfer := newTransfer(b, Writes)
+				defer transfer.Release()
+				err := errors.Join(
+					transfer.Hold(t.Context(), body, 0, time.Minute),
+					transfer.MoveToSQL(t.Context(), body),
+					transfer.Hold(t.Context(), 4*body, 0, time.Minute),
+				)
+				if err != nil {
+					t.Errorf("a write behind the lock has failed: %v", err)
 				}
 			})
-		})
-	}
+			synctest.Wait()
+			if used := b.pools[Writes].stats().Used; i < testSize/movingShare/body && used > 0 {
+				t.Errorf("%d writes behind the lock hold %d bytes of the other writes", i+1, used)
+			}
+		}
+		time.Sleep(20 * time.Second)
+		if used := b.Stats().Used; used > 2*testSize {
+			t.Errorf("%d bytes are in use", used)
+		}
+		if small := newTransfer(b, Writes); !small.TryHold(body/2, 0) {
+			t.Error("a small write waits")
+		}
+		holder.Release()
+		transfers.Wait()
+	})
 }

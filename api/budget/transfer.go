@@ -68,14 +68,13 @@ func (t *Transfer) Init(b *Budget, kind Kind, c Client) { t.pool, t.client = b.p
 // Kind returns the kind of the transfer.
 func (t *Transfer) Kind() Kind { return t.pool.kind }
 
-// SetKind changes the kind of the transfer without waiting. The transfer keeps the memory that it holds.
-func (t *Transfer) SetKind(kind Kind) {
-	held := t.held
-	t.Release()
-	t.pool = t.pool.budget.pools[kind]
-	if held > 0 {
-		t.Take(held)
+// SetKind changes the kind of the transfer, and reports whether it has. It does nothing if the transfer holds memory.
+func (t *Transfer) SetKind(kind Kind) bool {
+	if t.grant != nil {
+		return false
 	}
+	t.pool = t.pool.budget.pools[kind]
+	return true
 }
 
 // Capacity returns the memory that all transfers of this kind may use at present.
@@ -131,7 +130,6 @@ func (t *Transfer) TryHold(n, expected int64) bool {
 func (t *Transfer) noteServed(n int64) {
 	t.held = n
 	t.moving.Release()
-	t.pool.lastServed.Store(new(time.Now()))
 }
 
 // Hold waits until the transfer may hold n bytes in all. expected is what it will probably need in the end. That
