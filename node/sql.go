@@ -127,6 +127,8 @@ func (s *SQL) rows(ctx context.Context, kind admission.Kind, r Read) (*Rows, err
 	if err != nil {
 		return nil, err
 	}
+	// A restart of the WAL holds new queries back, so it must not have to wait for the whole queue.
+	s.store().YieldAdmittedQuery(ctx)
 	reader, offset, err := s.reader(ctx)
 	if err != nil {
 		turn.End()

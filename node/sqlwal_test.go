@@ -2,11 +2,14 @@ package node
 
 import (
 	"context"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/admission"
 )
 
 // readerPatience is how long a reader of relayReaders waits for a write, and then for its successor.
@@ -31,6 +34,58 @@ func relayReaders(ctx context.Context, next <-chan struct{}, begin func() (end f
 	}
 }
 
+// heldQuery is a Meter that prolongs the wait of a query for its turn until release is closed.
+type heldQuery struct {
+	Meter
+	release chan struct{}
+	ended   <-chan struct{}
+}
+
+func (heldQuery) BeginScan(context.Context) error { return nil }
+
+func (q heldQuery) Waited(time.Duration) {
+	select {
+	case <-q.release:
+	case <-q.ended:
+		runtime.Goexit() // The query must not begin on a node that is closing.
+	}
+}
+
+// queuedQueries returns a function that begins the oldest query of a long queue, which it keeps filled.
+func queuedQueries() func(context.Context, *Node) (end func(), err error) {
+	const length = 100
+	var once sync.Once
+	var sent atomic.Uint64
+	queue := make(chan func() (*Rows, error), length)
+	add := func(ctx context.Context, n *Node) {
+		var rows *Rows
+		var err error
+		held, done := heldQuery{release: make(chan struct{}), ended: ctx.Done()}, make(chan struct{})
+		go func() {
+			defer close(done)
+			rows, err = n.SQL.rows(ctx, admission.Kind(sent.Add(1)), Read{Meter: held})
+		}()
+		begin := func() (*Rows, error) {
+			close(held.release)
+			<-done
+			return rows, err
+		}
+		queue <- begin
+	}
+	return func(ctx context.Context, n *Node) (func(), error) {
+		once.Do(func() {
+			n.gates.reads = admission.NewCores("a test", 2*length)
+			for range length {
+				add(ctx, n)
+			}
+		})
+		begin := <-queue
+		add(ctx, n)
+		rows, err := begin()
+		return func() { rows.Close() }, err
+	}
+}
+
 // TestOverlappingReadersLetWALRestart checks that SQLite's WAL restarts although a new reader is always ready to begin
 // before the last one ends.
 func TestOverlappingReadersLetWALRestart(t *testing.T) {
@@ -39,6 +94,7 @@ func TestOverlappingReadersLetWALRestart(t *testing.T) {
 			rows, err := n.SQL.Rows(ctx, nil, Read{})
 			return func() { rows.Close() }, err
 		},
+		"queued queries": queuedQueries(),
 		"transactions": func(ctx context.Context, n *Node) (func(), error) {
 			tx, _, err := n.SQL.Begin(ctx, nil, record.SQLReadOnly, time.Minute, nil)
 			return func() { tx.abort(ctx) }, err

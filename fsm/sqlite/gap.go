@@ -75,6 +75,7 @@ type gaps struct {
 type gapState struct {
 	attempt      *gapAttempt
 	pinned       bool // true if the attempt depends on transactions
+	onlyQueries  bool // true if the attempt waits for nothing but queries
 	holdsQueries bool // true in the second and third stage
 	clear        bool // true in the third stage
 }
@@ -95,7 +96,8 @@ func (g *gaps) review() {
 	state := gapState{attempt: g.attempt}
 	if g.attempt != nil {
 		state.pinned = g.pinned
-		state.holdsQueries = g.urgent || g.counts[useQuery] == len(g.uses)
+		state.onlyQueries = g.counts[useQuery] == len(g.uses)
+		state.holdsQueries = g.urgent || state.onlyQueries
 		state.clear = len(g.uses) == 0
 	}
 	if state != g.reported && g.changed != nil {

@@ -16,11 +16,21 @@ import (
 // waits for one attempt at most, within the limits of WithGapTimeout. The caller must hold nothing that a running query
 // or a transaction may need, such as a turn on a core.
 func (s *Store) YieldQuery(ctx context.Context) {
+	s.yieldWhile(ctx, func(state gapState) bool { return state.holdsQueries })
+}
+
+// YieldAdmittedQuery is like YieldQuery for a query that has a turn on a core. It waits only for running queries,
+// because a transaction may need that turn.
+func (s *Store) YieldAdmittedQuery(ctx context.Context) {
+	s.yieldWhile(ctx, func(state gapState) bool { return state.onlyQueries })
+}
+
+func (s *Store) yieldWhile(ctx context.Context, holds func(gapState) bool) {
 	g := &s.readers.gaps
-	if first := g.state(); first.holdsQueries {
+	if first := g.state(); holds(first) {
 		ctx, cancel := WithGapTimeout(ctx)
 		defer cancel()
-		g.await(ctx, func(now gapState) bool { return now.attempt != first.attempt || !now.holdsQueries })
+		g.await(ctx, func(now gapState) bool { return now.attempt != first.attempt || !holds(now) })
 	}
 }
 
