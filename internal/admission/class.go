@@ -20,7 +20,7 @@ const (
 // Cores.mu.
 type class struct {
 	id classID
-	// A read loses its slot after holdTime, unless all classes together already have maxLong long reads.
+	// A read loses a slot that is in demand after holdTime, unless all classes together have maxLong long reads.
 	holdTime time.Duration
 	maxLong  int
 	// flowSlots is the number of slots that one flow may hold.
@@ -116,6 +116,12 @@ func (c *class) isBackedUp(f *flow, now time.Time) bool {
 	return slices.ContainsFunc(c.flows, func(other *flow) bool {
 		return (other == f || !c.mayPass(f, other)) && now.Sub(other.oldest().arrived) >= MinWait
 	})
+}
+
+// isInDemand reports whether a read waits for the holders of c. It may do so in another class, because the width of
+// its flow counts the slots of all classes.
+func (c *class) isInDemand() bool {
+	return len(c.flows) > 0 || slices.ContainsFunc(c.holders, func(t *Turn) bool { return t.flow.waiters.Len() > 0 })
 }
 
 // isLosingWork reports whether many callers give up, and their reads are long enough to be cut off.

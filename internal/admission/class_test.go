@@ -233,6 +233,39 @@ func TestExpensiveReadsGetTheirTurn(t *testing.T) {
 	}
 }
 
+func TestReadKeepsASlotThatNobodyNeeds(t *testing.T) {
+	onMachine(t, 2, func(t *testing.T, m *machine) {
+		const cheap, mixed, unknown = bystander, bystander + 1, bystander + 2
+		m.read(cheap, ms, forever)
+		m.read(mixed, ms, forever)
+		m.flood(30, 30, forever, forever)
+		time.Sleep(time.Second)
+		m.Go(func() {
+			for m.read(cheap, ms, forever) {
+				time.Sleep(20 * ms)
+			}
+		})
+		for name, kind := range map[string]Kind{"a cheap": mixed, "an unknown": unknown} {
+			if !m.read(kind, 300*ms, 2*time.Second) {
+				t.Errorf("an expensive read of %s kind has failed beside long reads", name)
+			}
+		}
+	})
+}
+
+func TestFlowDoesNotWaitForItsSlotsInAnotherClass(t *testing.T) {
+	onMachine(t, machineSlots, func(t *testing.T, m *machine) {
+		m.read(0, 100*ms, forever)
+		m.read(0, 100*ms, forever)
+		m.flood(machineSlots-1, 1, forever, forever)
+		synctest.Wait()
+		m.read(0, ms, forever)
+		m.flood(1, 1, forever, forever)
+		time.Sleep(time.Minute)
+		m.expectFast(t, 0, ms)
+	})
+}
+
 func TestLeavingCountsOnlyIfAllSlotsAreBusy(t *testing.T) {
 	for callers, want := range map[int]uint64{1: 0, machineSlots - 1: 0, machineSlots: machineSlots, 20: 20} {
 		onMachine(t, 2, func(t *testing.T, m *machine) {

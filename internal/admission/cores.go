@@ -17,9 +17,9 @@ const (
 // It is safe for concurrent use.
 //
 // The reads of one Kind form a flow. The running time of its latest reads puts a flow into a class, and each class has
-// slots of its own. A read that runs for too long for its class loses the slot and continues as a long read. All long
-// reads together get as much running time as a class has slots. Neither step needs a lock or the help of the read, so
-// a read that is blocked cannot hold up other reads.
+// slots of its own. A read that runs for too long for its class while others wait loses the slot, and continues as a
+// long read. All long reads together get as much running time as a class has slots. Neither step needs a lock or the
+// help of the read, so a read that is blocked cannot hold up other reads.
 type Cores struct {
 	resource string
 	slots    int
@@ -166,14 +166,14 @@ func (c *Cores) serve(now time.Time) {
 	for i := range c.classes {
 		class := &c.classes[i]
 		c.fill(class, now)
-		if c.stats.Waiting > 0 && c.mayReclaim(class) {
+		if c.mayReclaim(class) {
 			c.wakeBy(class.slotEnd(class.holders[0], now))
 		}
 	}
 }
 
 func (c *Cores) mayReclaim(class *class) bool {
-	return len(class.holders) > 0 && c.long < class.maxLong
+	return len(class.holders) > 0 && c.long < class.maxLong && class.isInDemand()
 }
 
 // reclaim turns the reads that have held a slot of class for too long into long reads.
