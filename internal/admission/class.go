@@ -40,10 +40,10 @@ type class struct {
 // expensive classes cannot make cheap reads keep their slots.
 func newClasses(slots int) [classCount]class {
 	return [...]class{
-		{id: quick, holdTime: 50 * time.Millisecond, maxLong: 44, flowSlots: slots},
-		{id: trial, holdTime: quickCost, maxLong: 38, flowSlots: 1},
-		{id: medium, holdTime: time.Second, maxLong: 36, flowSlots: slots},
-		{id: slow, holdTime: 2 * time.Second, maxLong: 36, flowSlots: slots},
+		{id: quick, holdTime: 50 * time.Millisecond, maxLong: 52, flowSlots: slots},
+		{id: trial, holdTime: quickCost, maxLong: 46, flowSlots: 1},
+		{id: medium, holdTime: time.Second, maxLong: 44, flowSlots: slots},
+		{id: slow, holdTime: 2 * time.Second, maxLong: 44, flowSlots: slots},
 	}
 }
 

@@ -17,7 +17,7 @@ const (
 	trialSamples = 2
 	// maxFlowLong is the number of long reads at which a flow starts no further reads. It is below the limits of the
 	// classes, so that a single flow cannot make reads keep their slots.
-	maxFlowLong = 32
+	maxFlowLong = 40
 	// keptFlows is the number of idle flows that are always remembered.
 	keptFlows = 2048
 )
