@@ -215,7 +215,7 @@ var storeMutations = []mutation{
 		name:   "writer-history",
 		breaks: "a write does not depend on what only one node has compiled",
 		file:   "fsm/sqlite/operation.go",
-		old:    "KeepsHistory = op.format < record.FormatFreshStatements",
+		old:    "KeepsHistory = !op.rules.freshStatements",
 		new:    "KeepsHistory = true",
 		by:     applications, says: "has halted",
 	},

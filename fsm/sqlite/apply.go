@@ -37,11 +37,12 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	e := &s.entry
 	e.at = position{entry: index, chain: e.at.extend(index, c.Time, rec)}
 	e.records++
-	if c.Format < record.FormatVersioned {
+	rules := rulesOf(c.Format)
+	if !rules.current {
 		s.lastOutdated = index
 	}
 	if index <= s.replayUntil {
-		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(c.Format, q) }
+		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(rules, q) }
 	}
 	res, changes, err := run(Seed(index, e.records))
 	if err != nil {
@@ -50,7 +51,7 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	switch {
 	case res.Fault == nil:
 		emit(c, &res, changes)
-	case c.Format < record.FormatSQLCodes:
+	case !rules.resultCodes:
 		res.Fault.SQLiteCode = ""
 	}
 	res.Offset = c.Offset
@@ -58,10 +59,10 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 		e.results = record.AppendUint(e.results, uint64(min(q.used, quickSteps+1)))
 	}
 	e.results = record.AppendBytes(e.results, res.Append(nil))
-	if res.Fault == nil && c.Format >= record.FormatCaptureRowChanges {
+	if res.Fault == nil && rules.capturesRows {
 		e.results = changes.Append(e.results)
 	}
-	if res.Fault == nil && c.Format >= record.FormatStamps {
+	if res.Fault == nil && rules.digestsRows {
 		e.results = record.AppendUint(e.results, changes.Digest)
 	}
 	return res, nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -30,7 +29,7 @@ type authorizer struct {
 	sql      string       // the text that is being compiled
 	client   bool         // the statement comes from a client, not from the store
 	inRecord bool         // the statement is being compiled while a record runs
-	format   uint64       // the record format of the running record
+	rules    rules        // the rules of the running record
 	// quota carries the deadline of a trial run on the leader (see Rehearsal). Compilation stops at that
 	// deadline.
 	quota      *quota
@@ -219,7 +218,7 @@ func (a *authorizer) hidesRootPage(action sqlite3.AuthorizerActionCode, table, c
 // generated and NOT NULL.
 func (a *authorizer) checksAddedColumn(pragma string) bool {
 	return pragma == "quick_check" && syntax.FirstWord(a.sql) == "ALTER" &&
-		(!a.inRecord || a.format >= record.FormatCheckedColumns)
+		(!a.inRecord || a.rules.checkedColumns)
 }
 
 // changesTemporary reports whether an action changes a temporary table, view, index or trigger.

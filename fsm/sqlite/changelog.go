@@ -59,9 +59,9 @@ type changeLog struct {
 // begin starts capturing the changes of a record.
 func (l *changeLog) begin(op operation) {
 	l.all = record.SQLChanges{}
-	l.keyed = op.format >= record.FormatSQLKeys
-	l.digests = op.format >= record.FormatStamps
-	if l.exact = op.format >= record.FormatSQLTables; l.exact {
+	l.keyed = op.rules.primaryKeys
+	l.digests = op.rules.digestsRows
+	if l.exact = op.rules.exactTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}
 	l.c.db.PreUpdateHook(l.row)

@@ -173,7 +173,7 @@ func allocatedOnDisk(path string) int64 {
 // guarded calls run, which executes step, under the session's diskGuard. If the disk fills up, it rolls the
 // transaction back at once and returns an Outcome with Excess set.
 func (s *session) guarded(step *Step, run func() (Outcome, error)) (Outcome, error) {
-	if step.Format < record.FormatScheduled || s.ended {
+	if !step.rules().scheduled || s.ended {
 		return run()
 	}
 	number := s.steps

@@ -9,6 +9,7 @@
 //
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
 //	runner.go, operation.go                      the records of one request; one record
+//	rules.go                                     what differs between the record formats
 //	statement.go, fulltext.go, views.go          one statement of a record
 //	failure.go                                   which errors are refusals, and which stop the node
 //	rollback.go                                  undoing a record, and repeating the earlier records

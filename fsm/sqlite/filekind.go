@@ -36,7 +36,7 @@ func (s *Store) FollowFormat(format uint64) error {
 	if s.at.entry != 0 || !s.writerIsFree() {
 		return nil
 	}
-	s.location.shrinking = format >= FormatShrinkingFile
+	s.location.shrinking = rulesOf(format).shrinkingFile
 	if s.w == nil || s.w.shrinks() == s.location.shrinking {
 		return nil
 	}

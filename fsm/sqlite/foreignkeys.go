@@ -39,10 +39,10 @@ type keySettings struct {
 }
 
 // perform carries out the action of x, a statement that is not passed to SQLite, such as PRAGMA foreign_keys.
-func (k *foreignKeys) perform(x *record.SQLStatement, format uint64) error {
+func (k *foreignKeys) perform(x *record.SQLStatement, rules rules) error {
 	switch x.Action {
 	case record.SQLForeignKeysOff:
-		return k.turnOff(string(x.SQL), format)
+		return k.turnOff(string(x.SQL), rules)
 	case record.SQLForeignKeysOn:
 		k.off = false
 		return k.enforce(true)
@@ -54,9 +54,9 @@ func (k *foreignKeys) perform(x *record.SQLStatement, format uint64) error {
 }
 
 // turnOff carries out the given PRAGMA foreign_keys.
-func (k *foreignKeys) turnOff(pragma string, format uint64) error {
+func (k *foreignKeys) turnOff(pragma string, rules rules) error {
 	switch {
-	case format < record.FormatOrphans:
+	case !rules.allowsOrphans:
 	case syntax.KeepsOrphans(pragma):
 		if err := k.allowOrphans(); err != nil {
 			return err
@@ -93,8 +93,8 @@ func (k *foreignKeys) reset() (err error) {
 }
 
 // check refuses a record that leaves rows that violate a foreign key.
-func (k *foreignKeys) check(format uint64) error {
-	exact := format >= record.FormatExactForeignKeys
+func (k *foreignKeys) check(rules rules) error {
+	exact := rules.exactForeignKeys
 	deferred, postponed := k.c.host.Violations()
 	switch {
 	// SQLite's violation count is unreliable if enforcement was off, so all rows are checked below.

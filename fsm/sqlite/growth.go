@@ -2,8 +2,6 @@ package sqlite
 
 import (
 	"fmt"
-
-	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 const (
@@ -53,8 +51,8 @@ func (g *growth) check() error {
 
 // limitFileSize caps the size of the database file, as a safeguard in case the other limits fail. From
 // record.FormatSQLLimits on, it removes the cap, because the diskGuard protects the disk instead.
-func (g *growth) limitFileSize(format uint64) error {
-	if format >= record.FormatSQLLimits {
+func (g *growth) limitFileSize(rules rules) error {
+	if rules.uncappedFile {
 		return g.setMaxPages(sqliteMaxPages)
 	}
 	row, err := g.c.queryRow("PRAGMA page_count")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -96,9 +95,9 @@ func (w *writer) newBudget() *budget {
 }
 
 // recordBudget returns the budget for the statements of a request.
-func (w *writer) recordBudget(format uint64) *budget {
+func (w *writer) recordBudget(rules rules) *budget {
 	left := newBudget()
-	if format >= record.FormatScheduled {
+	if rules.scheduled {
 		left.setSteps(w.scaled(maxSteps))
 	}
 	return left

@@ -11,7 +11,7 @@ import (
 type operation struct {
 	x        *record.SQLExec
 	limits   record.SQLLimits
-	format   uint64   // the record format under which the record runs
+	rules    rules
 	counters counters // the connection's counters before the first statement
 	now      int64    // the store's time in Unix ms
 	seed     uint64   // the seed for the record's random numbers
@@ -32,7 +32,7 @@ type operation struct {
 // exec runs a record. If a statement is refused, the record has no effect, and the fault says why. An error
 // means that this machine has failed.
 func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
-	if w.repeated > maxRepeated && op.format < record.FormatScheduled {
+	if w.repeated > maxRepeated && !op.rules.scheduled {
 		return execResult{}, errOverloaded(), nil
 	}
 	return w.tryExec(op, false)
@@ -43,7 +43,7 @@ func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
 func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, error) {
 	left := op.shared
 	if left == nil {
-		left = w.recordBudget(op.format)
+		left = w.recordBudget(op.rules)
 	}
 	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.growth.check, op.quota, &w.c.host
 	if op.approved {
@@ -80,14 +80,14 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		return w.tryExec(op, true)
 	}
 	if err != nil {
-		f, err := w.refuse(err, op.format)
+		f, err := w.refuse(err, op.rules)
 		if err == nil && op.approved && exceedsCost(f) {
 			err = errCannotFollow(f)
 		}
 		return execResult{}, f, err
 	}
 	op.shared, op.quota = nil, nil // If the record has to be repeated, it gets a fresh budget.
-	op.approved = op.format >= record.FormatScheduled
+	op.approved = op.rules.scheduled
 	op.cost = before.steps - left.steps
 	op.fingerprint = results.fingerprint(&op)
 	w.done = append(w.done, op)
@@ -119,30 +119,30 @@ func (w *writer) runAtomically(op operation, left *budget) (all execResult, err 
 func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c := w.c
 	c.host.Now, c.host.Seed = op.now, op.seed
-	if op.format < record.FormatSeparateRandomness {
+	if !op.rules.separateRandomness {
 		defer c.host.ShareGenerator(op.seed)()
 	}
 	c.setCounters(op.counters)
-	if err := w.setFormat(op); err != nil {
+	if err := w.setRules(op); err != nil {
 		return execResult{}, err
 	}
 	defer w.log.end()
-	if op.format >= record.FormatSQLLimits {
-		if err := w.growth.limitFileSize(w.format); err != nil {
+	if op.rules.uncappedFile {
+		if err := w.growth.limitFileSize(w.rules); err != nil {
 			return execResult{}, err
 		}
 	}
 	a := &c.authorizer
-	a.inRecord, a.format, a.script = true, op.format, op.x.Script
-	a.open = op.open && op.format >= FormatTemporary
-	a.quota, c.host.HidesCounters = op.quota, op.format >= record.FormatFullTextCounters
-	c.host.HidesFirstUse = op.format >= record.FormatFirstUse
+	a.inRecord, a.rules, a.script = true, op.rules, op.x.Script
+	a.open = op.open && op.rules.temporaryObjects
+	a.quota, c.host.HidesCounters = op.quota, op.rules.hidesCounters
+	c.host.HidesFirstUse = op.rules.hidesFirstUse
 	defer func() { a.quota, c.host.HidesCounters, c.host.HidesFirstUse = nil, false, false }()
-	c.host.NativeFloats = op.format < record.FormatPortableModules
+	c.host.NativeFloats = !op.rules.portableModules
 	defer func() { c.host.NativeFloats = false }()
-	c.catalog.off = op.format < record.FormatCatalog
+	c.catalog.off = !op.rules.hidesReplayLog
 	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
-	if op.format < record.FormatDeepStack {
+	if !op.rules.deepStack {
 		// Load the schema before switching to the small stack, on which a deeply nested schema might not
 		// load.
 		if err := c.loadSchema(); err != nil {
@@ -161,7 +161,7 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 		}
 	}
 	all.counters = c.counters()
-	if w.captures() {
+	if w.rules.capturesRows {
 		all.changes = w.log.changes()
 	}
 	return all, w.endRecord(op, w.settle(op, all.changes))
@@ -177,10 +177,10 @@ func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	if err := w.prepareCommit(); err != nil || op.open {
 		return err
 	}
-	if err := w.keys.check(op.format); err != nil {
+	if err := w.keys.check(op.rules); err != nil {
 		return err
 	}
-	if op.format >= record.FormatExactForeignKeys {
+	if op.rules.exactForeignKeys {
 		w.c.host.ClearViolations()
 	}
 	return nil
@@ -214,26 +214,23 @@ func (w *writer) endRecord(op operation, err error) error {
 	return cmp.Or(w.keys.reset(), err)
 }
 
-// setFormat switches the writer to the record format of op, and starts capturing changes. A change of
+// setRules switches the writer to the rules of op, and starts capturing changes. A change of
 // format clears the caches, because the format affects how statements are compiled.
-func (w *writer) setFormat(op operation) error {
-	if w.format != op.format {
-		w.format = op.format
+func (w *writer) setRules(op operation) error {
+	if w.rules != op.rules {
+		w.rules = op.rules
 		w.log.invalidate()
 		w.c.statements.forgetPrograms()
 	}
-	if w.c.host.KeepsHistory && op.format >= record.FormatSeparateRandomness {
+	if w.c.host.KeepsHistory && op.rules.separateRandomness {
 		// An older record may have given random names to the columns of a view.
 		if err := w.forgetViewColumns(); err != nil {
 			return err
 		}
 	}
-	w.c.host.KeepsHistory = op.format < record.FormatFreshStatements
-	if w.captures() {
+	w.c.host.KeepsHistory = !op.rules.freshStatements
+	if w.rules.capturesRows {
 		w.log.begin(op)
 	}
 	return nil
 }
-
-// captures reports whether the row changes of the current record are captured.
-func (w *writer) captures() bool { return w.format >= record.FormatCaptureRowChanges }

@@ -82,7 +82,7 @@ func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 		if err != nil {
 			return 0, err
 		}
-		_, f, err := runner.run(&x, r.Format, h.now, runner.nextSeed())
+		_, f, err := runner.run(&x, rulesOf(r.Format), h.now, runner.nextSeed())
 		if err != nil {
 			return 0, err
 		}

@@ -177,9 +177,9 @@ func (l replayLog) loadResults(entry uint64) (savedResults, error) {
 	return savedResults{chain: uint64(chain), reader: record.NewReader(results)}, nil
 }
 
-// next returns the saved result of the next record and, if format includes them, its row changes. If q is
+// next returns the saved result of the next record and, if the rules capture them, its row changes. If q is
 // not nil, next also restores q.used, which was saved in front of the result.
-func (a *savedResults) next(format uint64, q *quota) (record.Result, *record.SQLChanges, error) {
+func (a *savedResults) next(rules rules, q *quota) (record.Result, *record.SQLChanges, error) {
 	if q != nil {
 		q.used = int(min(a.reader.Uint("steps"), quickSteps+1))
 	}
@@ -188,11 +188,11 @@ func (a *savedResults) next(format uint64, q *quota) (record.Result, *record.SQL
 		return record.Result{}, nil, errDiverged
 	}
 	res, err := record.DecodeResult(encoded)
-	if err != nil || res.Fault != nil || format < record.FormatCaptureRowChanges {
+	if err != nil || res.Fault != nil || !rules.capturesRows {
 		return res, nil, err
 	}
 	changes := a.reader.SQLChanges()
-	if format >= record.FormatStamps {
+	if rules.digestsRows {
 		changes.Digest = a.reader.Uint("digest")
 	}
 	if a.reader.Failed() {

@@ -23,7 +23,7 @@ func (f *statementError) Unwrap() error { return f.err }
 
 // refuse rolls back the current record, which has failed with the given error, and returns the fault for
 // the client. The second result is set instead if this machine has failed, for example with an I/O error.
-func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
+func (w *writer) refuse(cause error, rules rules) (*fault.Error, error) {
 	f, lost := w.c.classify(cause)
 	if lost != nil {
 		return w.refusePanic(lost)
@@ -31,7 +31,7 @@ func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
 	if f == nil {
 		return nil, cause
 	}
-	if f == errFull && format < record.FormatFullIndex {
+	if f == errFull && !rules.reportsFull {
 		f = errGrowth
 	}
 	w.forgetSchema()
@@ -84,7 +84,7 @@ func (w *writer) rollbackRecord() error {
 // depends on refused records, which are not repeated. The reload therefore becomes an operation of its own. SQLite then
 // no longer knows that the transaction has changed the schema, and relies on this function at later rollbacks.
 func (w *writer) reloadAfterRollback() error {
-	if !w.detached || !w.schema || w.format < record.FormatCheckedRepeats {
+	if !w.detached || !w.schema || !w.rules.checksRepeats {
 		return nil
 	}
 	return w.control(sqlReloadSchema)

@@ -50,21 +50,21 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 		if r.approved {
 			seed = r.nextSeed()
 		}
-		all, f, err := r.run(&x, c.Format, c.Time, seed)
+		all, f, err := r.run(&x, rulesOf(c.Format), c.Time, seed)
 		return all.result(&x, f), all.changes, err
 	})
 }
 
 // run runs a record on the writer.
-func (r *Runner) run(x *record.SQLExec, format uint64, now int64, seed uint64) (execResult, *fault.Error, error) {
+func (r *Runner) run(x *record.SQLExec, rules rules, now int64, seed uint64) (execResult, *fault.Error, error) {
 	if r.approved && r.s.HasVolume() {
 		defer r.s.writePatiently()()
 	}
 	all, f, err := r.s.w.exec(operation{
-		x: x, format: format, now: now, seed: seed,
+		x: x, rules: rules, now: now, seed: seed,
 		shared: r.shared, quota: r.quota, counters: r.counters, approved: r.approved,
 	})
-	if r.shared != nil && format >= record.FormatSQLCounters {
+	if r.shared != nil && rules.sharesCounters {
 		r.counters = all.counters
 	}
 	return all, f, err

@@ -57,7 +57,7 @@ func (a *execResult) result(x *record.SQLExec, f *fault.Error) record.Result {
 // fingerprint returns a hash of the results of op and of the rows that op has written. It returns 0 for records
 // before record.FormatCheckedRepeats.
 func (a *execResult) fingerprint(op *operation) uint64 {
-	if op.format < record.FormatCheckedRepeats {
+	if !op.rules.checksRepeats {
 		return 0
 	}
 	res := a.result(op.x, nil)

@@ -33,7 +33,7 @@ type session struct {
 func (s *session) begin(w *writer, l *Lane) {
 	*s = session{w: w, approved: l.approved, guard: diskGuard{w: w, lane: l}}
 	if l.slowRequest {
-		s.shared = w.recordBudget(l.step(0).Format)
+		s.shared = w.recordBudget(rulesOf(l.step(0).Format))
 	}
 	w.detach(l.ctx)
 }
@@ -62,15 +62,15 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	case step.Op == record.StepExec:
 		res, o.changes, err = s.exec(step)
 	case step.Op == record.StepCheck:
-		res.Fault, err = s.endAfter(recovering(func() error { return s.w.keys.check(step.Format) }))
+		res.Fault, err = s.endAfter(recovering(func() error { return s.w.keys.check(step.rules()) }))
 	default:
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))
 	}
-	if errors.Is(err, errRepeatDiffers) && step.Format >= record.FormatCheckedRepeats {
+	if errors.Is(err, errRepeatDiffers) && step.rules().checksRepeats {
 		res.Fault, err = errUnrepeatable, nil
 	}
-	if err == nil && step.Format >= record.FormatScheduled && exceedsCost(res.Fault) {
+	if err == nil && step.rules().scheduled && exceedsCost(res.Fault) {
 		if s.approved {
 			return o, errCannotFollow(res.Fault)
 		}
@@ -112,7 +112,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	}
 	keys := s.w.keys.keySettings
 	all, f, err := s.w.exec(operation{
-		x: &x, format: step.Format, now: step.Time, seed: step.Seed, limits: step.Limits,
+		x: &x, rules: step.rules(), now: step.Time, seed: step.Seed, limits: step.Limits,
 		counters: s.counters, shared: s.shared, open: s.shared == nil, approved: s.approved,
 	})
 	res := all.result(&x, f)

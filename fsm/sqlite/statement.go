@@ -26,7 +26,7 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 	if x.Action == record.SQLRun {
 		res, err = w.runStatement(op, index, left)
 	} else {
-		err = w.keys.perform(x, w.format)
+		err = w.keys.perform(x, w.rules)
 	}
 	if err == nil && x.ExpectRows.Set && res.RowsAffected != x.ExpectRows.Value {
 		err = fault.New(fault.RowsMismatch,
@@ -36,7 +36,7 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 }
 
 func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQLResult, error) {
-	s, err := w.prepare(op.format, op.x.Statements[index].SQL)
+	s, err := w.prepare(op.rules, op.x.Statements[index].SQL)
 	if err != nil {
 		return record.SQLResult{}, err
 	}
@@ -49,24 +49,24 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)
-	if op.format >= record.FormatFullTextSettings && w.c.host.Meter.Commanded {
+	if op.rules.fullTextSettings && w.c.host.Meter.Commanded {
 		// An FTS5 command may have changed a setting, which FTS5 remembers even after a rollback. Force a
 		// reload of the schema, which makes FTS5 read the stored settings again.
 		w.schema = true
 	}
-	if err = w.account(s, left, err); err == nil && w.captures() {
+	if err = w.account(s, left, err); err == nil && w.rules.capturesRows {
 		err = w.log.finish(s)
 	}
-	if err == nil && s.schema && op.format >= record.FormatSchemaStamps {
+	if err == nil && s.schema && op.rules.digestsSchema {
 		err = w.log.digestSchema(s)
 	}
-	if err == nil && s.schema && op.format >= record.FormatFreshViews {
+	if err == nil && s.schema && op.rules.freshViewColumns {
 		err = w.forgetViewColumns()
 	}
 	if w.detached && len(res.Columns) > 0 {
 		_, res.Types = s.columns()
 	}
-	if op.format >= record.FormatPlainExplain && len(res.Rows) > 0 && syntax.FirstWord(s.SQL()) == "EXPLAIN" {
+	if op.rules.plainExplain && len(res.Rows) > 0 && syntax.FirstWord(s.SQL()) == "EXPLAIN" {
 		clearOperands(&res)
 	}
 	if s.counts {
@@ -77,20 +77,20 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 }
 
 // prepare compiles a statement of a record.
-func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
+func (w *writer) prepare(rules rules, sql []byte) (*statement, error) {
 	word := syntax.FirstWord(string(sql))
-	if word == "EXPLAIN" && format >= record.FormatFreshStatements {
+	if word == "EXPLAIN" && rules.freshStatements {
 		// A program can have more opcodes once the temporary database is open, and any query may have opened it.
 		if err := w.c.db.Exec("SELECT 1 FROM temp.sqlite_schema WHERE 0"); err != nil {
 			return nil, err
 		}
 	}
-	if format >= record.FormatLoadedSchema && (word == "CREATE" || word == "EXPLAIN") {
+	if rules.loadsSchema && (word == "CREATE" || word == "EXPLAIN") {
 		if err := w.c.loadSchema(); err != nil {
 			return nil, err
 		}
 	}
-	if w.captures() {
+	if w.rules.capturesRows {
 		// If the transaction has temporary tables, do not let a DELETE use SQLite's truncate optimization.
 		// The name in the DELETE might refer to a temporary table instead of the permanent table with that
 		// name.
@@ -117,12 +117,12 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 		return err
 	}
 	w.reportWrites(s)
-	if op.format >= record.FormatFullTextSettings {
+	if op.rules.fullTextSettings {
 		if err := w.log.prepareFullText(w.log.mayWrite); err != nil {
 			return err
 		}
 	}
-	if op.format < record.FormatSearchQuota {
+	if !op.rules.countsHiddenWork {
 		return nil
 	}
 	if op.quota == nil {
@@ -170,12 +170,12 @@ func (w *writer) account(s *statement, left *budget, err error) error {
 	if left.growthErr != nil {
 		return left.growthErr
 	}
-	if meter.Steps > left.steps && w.format >= record.FormatMeterFirst {
+	if meter.Steps > left.steps && w.rules.meterFirst {
 		return errSteps
 	}
 	// Do not rely on err to report an exceeded limit, because a virtual table may have replaced or ignored
 	// that error.
-	if w.format >= record.FormatScheduled {
+	if w.rules.scheduled {
 		if left.checks < 0 {
 			return errSteps
 		}

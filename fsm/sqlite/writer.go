@@ -45,7 +45,7 @@ type writer struct {
 	marked    bool        // true once the savepoint at w.mark exists in SQLite, where it is created lazily
 	schema    bool        // the current entry has changed the schema
 	temporary bool        // the current transaction may have temporary objects
-	format    uint64      // the record format of the last record
+	rules     rules       // the rules of the last record
 
 	temporaryPages int                // the page limit for temporary objects that useTemporary has set
 	approved       bool               // true while liftLimits is in effect
@@ -131,7 +131,7 @@ func (w *writer) begin() error {
 	if !w.c.host.KeepsHistory {
 		w.c.statements.forgetPrograms()
 	}
-	if err := w.growth.limitFileSize(w.format); err != nil {
+	if err := w.growth.limitFileSize(w.rules); err != nil {
 		return err
 	}
 	err := w.c.exec(sqlBegin)
