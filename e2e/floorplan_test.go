@@ -94,17 +94,17 @@ var floorPlan = map[string][]string{
 		"internal/fault",
 	},
 	"fsm/event":       {"fsm/filter", "fsm/record", "internal/durable", "internal/fault"},
-	"fsm/filter":      {"fsm/cache", "fsm/record", "fsm/text", "internal/fault"},
+	"fsm/filter":      {"fsm/cache", "fsm/record", "fsm/text", "internal/chars", "internal/fault"},
 	"fsm/idempotency": {"fsm/record", "fsm/tree", "internal/fault"},
 	"fsm/plan": {
 		"fsm/event", "fsm/filter", "fsm/record", "fsm/state", "fsm/vector", "internal/fault",
 	},
-	"fsm/record": {"internal/fault"},
+	"fsm/record": {"internal/chars", "internal/fault"},
 	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
 	"fsm/spill":  {"fsm/tree"},
 	"fsm/sqlite": {
 		"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/engine", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax",
-		"internal/durable", "internal/fault", "internal/space", "internal/task",
+		"internal/chars", "internal/durable", "internal/fault", "internal/space", "internal/task",
 	},
 	"fsm/sqlite/dbfile":  {"fsm/record", "internal/durable", "internal/space"},
 	"fsm/sqlite/engine":  {"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax"},
@@ -112,7 +112,7 @@ var floorPlan = map[string][]string{
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
 	"fsm/sqltx":          {"fsm/record", "fsm/sqlite", "internal/fault"},
 	"fsm/state":          {"fsm/cache", "fsm/filter", "fsm/record", "fsm/spill", "fsm/tree", "internal/alloc", "internal/fault"},
-	"fsm/text":           {"fsm/cache"},
+	"fsm/text":           {"fsm/cache", "internal/chars"},
 	"fsm/tree":           {},
 	"fsm/vector": {
 		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/tree", "fsm/vector/hnsw", "fsm/vector/kernel",
@@ -127,6 +127,7 @@ var floorPlan = map[string][]string{
 
 	"internal/admission": {"internal/fault", "internal/resources"},
 	"internal/alloc":     {},
+	"internal/chars":     {},
 	"internal/durable":   {},
 	"internal/fault":     {},
 	"internal/ports":     {},

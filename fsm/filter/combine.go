@@ -1,9 +1,9 @@
 package filter
 
 import (
-	"strconv"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/internal/chars"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -83,7 +83,7 @@ func invalid(format string, args ...any) error {
 }
 
 // quote quotes a name from the client for an error message.
-func quote(name string) string { return strconv.Quote(clip(name)) }
+func quote(name string) string { return chars.Quote(clip(name)) }
 
 // quoteOperator truncates and escapes an operator name like quote, but omits the quotation marks.
 func quoteOperator(name string) string {

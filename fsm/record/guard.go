@@ -3,6 +3,7 @@ package record
 import (
 	"strings"
 
+	"github.com/kissvdb/kissvdb/internal/chars"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -133,7 +134,7 @@ func checkAmbiguity(guard Guard, item Ref, verb Verbs, versions []string) *fault
 	}
 	if path, ok := guard.AmbiguousPath(item, versions[len(versions)-1]); ok {
 		return fault.New(fault.Forbidden,
-			"a member with a dot in its name makes the path %q of a rule ambiguous: rename it", path)
+			"a member with a dot in its name makes the path %s of a rule ambiguous: rename it", chars.Quote(path))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/chars"
 )
 
 // changeLog captures the rows that a record changes, through SQLite's preupdate hook.
@@ -293,7 +294,7 @@ func (l *changeLog) isVirtual(name string) (bool, error) {
 	if l.exact {
 		return l.virtual[syntax.FoldName(name)], nil
 	}
-	return l.virtual[strings.ToLower(name)], nil
+	return l.virtual[chars.ToLower(name)], nil
 }
 
 // isWithoutRowID calls conn.isWithoutRowID and caches the result.

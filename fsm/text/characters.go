@@ -7,15 +7,12 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
-	"golang.org/x/text/unicode/rangetable"
+
+	"github.com/kissvdb/kissvdb/internal/chars"
 )
 
-// unicodeVersion is the Unicode version that all releases use, because the result of applying a log entry
-// can depend on how text is split. Characters added in later versions are treated as separators.
-// TestWordsNeverChange pins the result.
-const unicodeVersion = "15.0.0"
-
-var assigned = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Assigned(unicodeVersion) })
+// The result of applying a log entry can depend on how text is split, so characters that package chars does not know
+// are treated as separators. TestWordsNeverChange pins the result.
 
 // role is what a character does in a word.
 type role uint8
@@ -85,7 +82,7 @@ var unspacedScripts = []*unicode.RangeTable{
 
 func classify(r rune) character {
 	switch {
-	case !unicode.Is(assigned(), r) || strings.ContainsRune(otherSeparators, r) || unicode.Is(unicode.Me, r):
+	case !chars.IsAssigned(r) || strings.ContainsRune(otherSeparators, r) || unicode.Is(unicode.Me, r):
 		return character{r, separator}
 	case r == zeroWidthNonJoiner:
 		return character{r, partBreak}

@@ -5,6 +5,8 @@ import (
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/kissvdb/kissvdb/internal/chars"
 )
 
 // SplitLegacy calls visit for each word of text, by the rules of record format 5. Each word is valid only
@@ -77,7 +79,7 @@ func legacyFold(r rune) rune {
 	const lastLetterMark = 9
 	form := norm.NFKD.PropertiesString(string(r))
 	switch {
-	case !unicode.Is(assigned(), r):
+	case !chars.IsAssigned(r):
 		return legacySeparator
 	case form.CCC() > lastLetterMark || unicode.Is(unicode.Cf, r):
 		return legacyAccent

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/internal/chars"
 )
 
 // TestWordsNeverChange pins checksums of how all characters are split and folded. Nodes of different
@@ -27,7 +29,7 @@ func TestWordsNeverChange(t *testing.T) {
 		}
 		text := "a" + string(r) + "b"
 		SplitLegacy(text, func(word string) { legacy.Write([]byte(`"` + word + `"`)) })
-		if unicode.Is(assigned(), r) && !unicode.Is(unicode.Co, r) {
+		if chars.IsAssigned(r) && !unicode.Is(unicode.Co, r) {
 			text = strings.ReplaceAll("a_b _1_ _и_ か_ _\u200c_", "_", string(r))
 		}
 		splitter.Split(text, func(t *Token) { current.Write([]byte(`"` + t.Word + `"`)) })
