@@ -12,6 +12,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 )
 
+// viewFormats has a record format for each way in which views forget their columns.
+var viewFormats = []uint64{record.FormatUnusedViews - 1, record.FormatVersioned}
+
 // strictMeter returns the settings of a node that counts each SQL step a thousand times. On such a node, a
 // statement that counts to slowCount exceeds the step limit.
 func strictMeter() fsm.Config {
@@ -64,21 +67,23 @@ func TestQueryDoesNotFixTheColumnsOfAView(t *testing.T) {
 		"hidden table":   {"CREATE TEMP VIEW v AS SELECT * FROM s", "CREATE TEMP TABLE s(b, a)" + fill},
 		"hidden module":  {"CREATE VIEW v AS SELECT * FROM json_each", "CREATE TABLE json_each(b, a); INSERT INTO json_each VALUES(2, 1)"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			l := newSQLLog(t)
-			id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
-			exec := func(script string) {
-				l.do(&record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(t, script, true))})
-			}
-			exec("CREATE TABLE s(a, b);" + c.view)
-			query := l.f.SQLTransaction(id, nil).Announced(0)
-			if _, err := query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("SELECT * FROM v").Statements[0]}); err != nil {
-				t.Fatal(err)
-			}
-			exec(c.change + "; INSERT INTO t SELECT a FROM v")
-			l.do(sqlStep(id, record.StepCommit, ""))
-			l.wantRows(opened(t, inMemory()), 0, "1")
-		})
+		for _, format := range viewFormats {
+			t.Run(fmt.Sprint(name, " in format ", format), func(t *testing.T) {
+				l := newSQLLogOf(t, format, onDisk(t.TempDir()))
+				id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+				exec := func(script string) {
+					l.do(&record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(t, script, true))})
+				}
+				exec("CREATE TABLE s(a, b);" + c.view)
+				query := l.f.SQLTransaction(id, nil).Announced(0)
+				if _, err := query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("SELECT * FROM v").Statements[0]}); err != nil {
+					t.Fatal(err)
+				}
+				exec(c.change + "; INSERT INTO t SELECT a FROM v")
+				l.do(sqlStep(id, record.StepCommit, ""))
+				l.wantRows(opened(t, inMemory()), 0, "1")
+			})
+		}
 	}
 }
 
@@ -237,10 +242,12 @@ func TestFullTextRevealsNothingOfItsConnection(t *testing.T) {
 
 func TestViewWithTheNameOfAShadowTable(t *testing.T) {
 	t.Parallel()
-	l := newSQLLog(t)
-	if code := asScript(l, l.format, `CREATE VIRTUAL TABLE x USING fts5(a, content='docs_content');
+	for _, format := range viewFormats {
+		l := newSQLLogOf(t, format, onDisk(t.TempDir()))
+		if code := asScript(l, l.format, `CREATE VIRTUAL TABLE x USING fts5(a, content='docs_content');
 		CREATE VIEW docs_content AS SELECT rowid, a FROM t; ALTER TABLE x RENAME TO docs; CREATE TABLE z(a)`); code != "" {
-		t.Errorf("the script is refused with %s", code)
+			t.Errorf("the script is refused with %s", code)
+		}
 	}
 }
 

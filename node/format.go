@@ -23,7 +23,7 @@ import (
 // formats.choose falls back to the following range of record formats while some members are outdated.
 const (
 	// newestFallbackFormat is the value that record.FormatVersioned had in the previous release.
-	newestFallbackFormat = 11
+	newestFallbackFormat = 13
 	// If a member lacks even oldestFallbackFormat, legacyCheck decides whether the write can be sent without a
 	// format.
 	oldestFallbackFormat = 7

@@ -159,6 +159,35 @@ func BenchmarkTransactions(b *testing.B) {
 	}
 }
 
+// BenchmarkSchemaSize measures writes beside no other tables, and beside 500 tables and 100 views.
+func BenchmarkSchemaSize(b *testing.B) {
+	const clients, tablesPerView = 16, 5
+	db := open(b, "kissvdb", e2e.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL)
+	createBank(b, db)
+	mustExec(b, db, "CREATE VIEW staff AS SELECT t.*, b.balance AS total FROM tellers t JOIN branches b ON b.id = 1 + t.id % 10",
+		"CREATE TRIGGER pay INSTEAD OF UPDATE ON staff BEGIN UPDATE tellers SET balance = new.balance WHERE id = old.id; END")
+	write := func(statement string) func() error {
+		return func() error {
+			_, err := db.Exec(statement, 1+rand.IntN(100))
+			return err
+		}
+	}
+	for _, tables := range []int{0, 500} {
+		for i := range tables {
+			mustExec(b, db, fmt.Sprintf("CREATE TABLE t%d (id INTEGER PRIMARY KEY, a TEXT, b REAL)", i))
+			if i%tablesPerView == 0 {
+				mustExec(b, db, fmt.Sprintf("CREATE VIEW v%d AS SELECT * FROM t%[1]d", i))
+			}
+		}
+		name := fmt.Sprint("SchemaSize/", tables)
+		for range *runs {
+			report(name+"/inserts", rate(b, clients, write("INSERT INTO history (teller) VALUES ($1)")), "done/s")
+			report(name+"/tpcb", rate(b, clients, func() error { return transact(db, tpcb) }), "done/s")
+			report(name+"/view", rate(b, clients, write("UPDATE staff SET balance = balance + 1 WHERE id = $1")), "done/s")
+		}
+	}
+}
+
 // BenchmarkQueries compares a node with the sqlite3 program, on the same file and with the same cache size.
 func BenchmarkQueries(b *testing.B) {
 	node := e2e.StartProcesses(b, 1, "--sqlite-enabled").Leader()

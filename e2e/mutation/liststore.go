@@ -229,11 +229,11 @@ var storeMutations = []mutation{
 	},
 	{
 		name:   "stale-views",
-		breaks: "a query in a transaction does not fix the columns of a view",
-		file:   "fsm/record/format.go",
-		old:    "FormatFreshViews = 9\n",
-		new:    "FormatFreshViews = 1 << 62\n",
-		by:     generator, says: "differs from the leader|the results differ|the events differ",
+		breaks: "a write does not depend on earlier uses of a view",
+		file:   "fsm/sqlite/views.go",
+		old:    "	c.host.ResetViews()\n",
+		new:    "",
+		by:     test("fsm/sqlite", "TestHistories"), says: "after work of its own|on a new connection",
 	},
 	{
 		name:   "own-limit",

@@ -15,11 +15,11 @@ package record
 //     wrapped in a Versioned of at least that format.
 
 // Format is the newest record format that this program understands.
-const Format = 13
+const Format = 14
 
 // FormatVersioned is the newest format that changes how existing kinds of records behave. Such changes
 // affect the records for which NeedsVersion is true.
-const FormatVersioned = 13
+const FormatVersioned = 14
 
 // Format 0 (release 0.1.0) consists of the kinds from KindStatePut to KindStateCheck.
 
@@ -258,3 +258,13 @@ const (
 )
 
 // Format 13 also lets the first entry of a new cluster's log carry an Entry, which sets the format and has no time.
+
+// Format 14 (release 0.7.0) makes SQL writes independent of what the compiler has left in SQLite's in-memory schema.
+const (
+	// FormatUnusedViews is the format from which each statement is compiled as if no statement had used a view before.
+	FormatUnusedViews = 14
+
+	// FormatFailedDefinitions is the format from which the schema is loaded again after a change of the schema has
+	// failed to compile.
+	FormatFailedDefinitions = 14
+)

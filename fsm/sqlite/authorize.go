@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/chars"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -36,6 +37,9 @@ type authorizer struct {
 	querying   bool // the statement is a query on the writing connection
 	validating bool // the statement is a write that is only being validated
 	script     bool // the statement is part of a script, which may use more pragmas
+	// explainedDefinition is true if a query on the writing connection has compiled a change of the schema.
+	// The connection must then be replaced.
+	explainedDefinition bool
 	// open is true if the statement belongs to a client's open transaction, and is allowed to use temporary
 	// objects.
 	open        bool
@@ -233,6 +237,20 @@ func changesTemporary(action sqlite3.AuthorizerActionCode, name3rd, schema strin
 	return schema == tempSchema && !(changesRows(action) && strings.HasPrefix(name3rd, "sqlite_"))
 }
 
+// changesDefinition reports whether an action creates, alters or drops an object.
+func changesDefinition(action sqlite3.AuthorizerActionCode) bool {
+	switch action {
+	case sqlite3.AUTH_CREATE_TABLE, sqlite3.AUTH_CREATE_TEMP_TABLE, sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_TEMP_TABLE,
+		sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_CREATE_TEMP_INDEX, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TEMP_INDEX,
+		sqlite3.AUTH_CREATE_VIEW, sqlite3.AUTH_CREATE_TEMP_VIEW, sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_TEMP_VIEW,
+		sqlite3.AUTH_CREATE_TRIGGER, sqlite3.AUTH_CREATE_TEMP_TRIGGER,
+		sqlite3.AUTH_DROP_TRIGGER, sqlite3.AUTH_DROP_TEMP_TRIGGER,
+		sqlite3.AUTH_CREATE_VTABLE, sqlite3.AUTH_DROP_VTABLE, sqlite3.AUTH_ALTER_TABLE:
+		return true
+	}
+	return false
+}
+
 func changesRows(action sqlite3.AuthorizerActionCode) bool {
 	return action == sqlite3.AUTH_INSERT || action == sqlite3.AUTH_UPDATE || action == sqlite3.AUTH_DELETE
 }
@@ -303,5 +321,5 @@ func allowedInScript(name string, sets bool) bool {
 
 func errPragma(name string) *fault.Error {
 	return refuse("PRAGMA %s: only a PRAGMA that describes the data is allowed, and only in /v1/sql/query",
-		strings.ToLower(name))
+		chars.ToLower(name))
 }

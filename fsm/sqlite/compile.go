@@ -55,6 +55,9 @@ func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
 		// it.
 		return nil, errVacuum
 	}
+	if err := c.resetViews(); err != nil {
+		return nil, err
+	}
 	c.authorizer.begin(sql)
 	defer c.authorizer.end()
 	stmt, tail, err := c.db.Prepare(sql)

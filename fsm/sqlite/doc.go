@@ -73,7 +73,9 @@
 //     offsets (engine/modules.go, engine/recursion.go; TestTwinAfterRestart).
 //  7. Shadow tables are protected only if their module is registered when the schema is loaded (conn.configure,
 //     writer.prepare; TestShadowTablesAreProtectedOnEveryConnection, TestShadowNameIsReservedAfterRollback).
-//  8. Compiling a DROP clears the cached columns of all views in its schema (views.go;
+//  8. Compiling a statement that defines nothing changes only views and harmless caches in the schema, and marks the
+//     views as used (engine/views.go; TestOwnWorkLeavesTheSchemaAlone, TestHistories). Older records rely on the
+//     compilation of a DROP, which clears the cached columns of all views in its schema (views.go;
 //     TestQueryDoesNotFixTheColumnsOfAView, TestViewWithTheNameOfAShadowTable, TestColumnNamesHaveNoHistory).
 //  9. The preupdate hook reports every written row, except for virtual tables, truncated tables and CREATE TABLE
 //     AS. Virtual tables are written through three xUpdate methods (changelog.go, rowdigest.go; TestChanges,
@@ -116,8 +118,9 @@
 //
 // # Updating SQLite
 //
-// A log without stamps has to be replayed by the engine that wrote it, so a release must not update SQLite while
-// the release before it writes such logs. After go get github.com/ncruces/go-sqlite3@VERSION:
+// A log has to be replayed by the engine that wrote it, so a newer SQLite ships beside this one, as
+// docs/decisions/0018-replicated-sqlite.md describes. These steps port the package to it, after
+// go get github.com/ncruces/go-sqlite3@VERSION:
 //
 //  1. Run go test ./fsm/sqlite/engine, and correct engine/layout.go until TestLayout passes. Until then, the failures
 //     of other packages mean nothing. TestLayout names each wrong constant, and usually its new value. Look the three
@@ -127,7 +130,7 @@
 //  2. TestEngineNames lists added, removed and renamed functions. Add those that are not SQL functions to
 //     isFunction, and the others to engine/testdata/functions.txt. If the work of a function exceeds its bytes, add
 //     it to pairsPerStep as well.
-//  3. Raise Version, and run go test ./fsm/... . TestReviewed lists functions that nobody has reviewed. Check what each
+//  3. Run go test ./fsm/... . TestReviewed lists functions that nobody has reviewed. Check what each
 //     reads from the machine. Then add it to testdata/reviewed.txt, or remove it in Host.ReplaceFunctions. Repeat this
 //     with the next version of Go.
 //  4. If another test fails for records of the current format, find it in the list above, and restore the lost
@@ -135,8 +138,6 @@
 //     TestStoredData in package e2e.
 //  5. Update the modules e2e/drivers and e2e/peers with go mod tidy. Run .ci/run, an hour of e2e/requests,
 //     e2e/compose.sh, and the mutations machine-files, machine-time and machine-random of e2e/mutation.
-//  6. Say in the changelog that the two releases cannot run together, and that users need a full backup before and
-//     after the upgrade. If the updated engine computes other results from an older log, the stamps stop the replay.
 //
 // For go-sqlite3 v0.39.0 (SQLite 3.55.0), step 1 changes three addresses and four offsets, and step 4 needs these
 // changes:
@@ -153,7 +154,5 @@
 // parameters (TestWriteIsPlannedForItsValues), statements that have overflowed the built-in stack, which is now larger
 // (TestNested), and refused additions of a column to a STRICT table (TestAddCheckedColumn).
 //
-// Nodes with different values of Version refuse each other. The old nodes serve until the upgraded nodes are the
-// majority, so the first upgraded node does not become ready, and the rolling update of the Helm chart waits at
-// the first pod forever. docs/KUBERNETES.md describes how to restart all pods together instead.
+// Nodes with different values of Version refuse each other, so Version must name the engine that the log has selected.
 package sqlite

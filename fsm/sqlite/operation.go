@@ -221,6 +221,7 @@ func (w *writer) setRules(op operation) error {
 		w.rules = op.rules
 		w.log.invalidate()
 		w.c.statements.forgetPrograms()
+		w.c.host.DistrustViews()
 	}
 	if w.c.host.KeepsHistory && op.rules.separateRandomness {
 		// An older record may have given random names to the columns of a view.

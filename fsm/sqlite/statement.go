@@ -36,7 +36,13 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 }
 
 func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQLResult, error) {
+	w.c.authorizer.schema = false
 	s, err := w.prepare(op.rules, op.x.Statements[index].SQL)
+	if w.c.authorizer.schema && op.rules.reloadsAfterFailure {
+		// The compiler has changed the in-memory schema, even if it has failed later.
+		w.schema = true
+		defer w.c.host.DistrustViews()
+	}
 	if err != nil {
 		return record.SQLResult{}, err
 	}
@@ -46,6 +52,10 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 		defer w.c.statements.clear() // The cached statements were compiled for the old schema.
 	}
 	if err := w.startStatement(op, index, s); err != nil {
+		return record.SQLResult{}, err
+	}
+	// SQLite may compile s again for its parameter values, whether or not s has come from the cache.
+	if err := w.c.resetViews(); err != nil {
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)
@@ -60,7 +70,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if err == nil && s.schema && op.rules.digestsSchema {
 		err = w.log.digestSchema(s)
 	}
-	if err == nil && s.schema && op.rules.freshViewColumns {
+	if err == nil && s.schema && op.rules.freshViewColumns && !op.rules.resetsViews {
 		err = w.forgetViewColumns()
 	}
 	if w.detached && len(res.Columns) > 0 {

@@ -64,6 +64,22 @@ const (
 	flagSchemaLoaded = 0x01 // DB_SchemaLoaded
 )
 
+// These offsets and constants lead to the views of the main and the temporary database.
+const (
+	databaseBytes    = 16 // the size of struct Db
+	schemaGeneration = 4  // Schema.iGeneration
+	elementData      = 8  // HashElem.data
+	tableAffinities  = 12 // Table.zColAff
+	tableFlags       = 28 // Table.tabFlags
+	tableRows        = 38 // Table.nRowLogEst
+	tableType        = 43 // Table.eTabType
+
+	flagViewsUsed  = 0x02 // DB_UnresetViews
+	flagsOfColumns = 0x62 // TF_HasHidden, TF_HasVirtual and TF_HasStored, which a view gets with its columns
+	typeView       = 2    // TABTYP_VIEW
+	defaultRows    = 200  // the first value of Table.nRowLogEst
+)
+
 // These offsets belong to struct Vdbe, which represents a compiled statement.
 const (
 	programNext      = 8   // Vdbe.pVNext
