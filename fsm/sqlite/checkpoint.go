@@ -13,15 +13,18 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 const (
 	// checkpointPages is how many pages the WAL grows by between background checkpoints.
 	checkpointPages = 2000
-	// restartPages is the size of the WAL at which the store makes a gap between its readers (see gaps), so
+	// restartPages is the size of the WAL at which the store makes a lull between its readers (see package lull), so
 	// that the WAL restarts. Otherwise it would grow as long as there are writes.
 	restartPages = 16000
+	// urgentPages is the size of the WAL from which new queries wait for its restart at once.
+	urgentPages = restartPages * 3 / 2
 	// largePages is the number of written pages from which the commit of background SQL (see Lane) counts
 	// as large. A large commit is checkpointed in the background at a throttled pace, because a checkpoint
 	// on the writing connection would delay the next log entries for too long.
@@ -37,7 +40,7 @@ const (
 // connection.
 type checkpointer struct {
 	location location
-	gaps     *gaps
+	lulls    *lull.Tracker
 	log      *slog.Logger
 	wg       sync.WaitGroup
 	cancel   context.CancelFunc
@@ -45,7 +48,7 @@ type checkpointer struct {
 	large    atomic.Int64  // the number of large commits that are not checkpointed yet
 
 	requests chan func()
-	early    atomic.Bool // set by Store.ShareGap until the next commit
+	early    atomic.Bool // set by Store.ShareLull until the next commit
 	draining atomic.Bool // true during drainWAL
 	// demands counts the attempts to empty the WAL for lack of disk space. Each ends the lingering streams.
 	demands atomic.Uint64
@@ -59,9 +62,9 @@ type checkpointer struct {
 	c  *conn
 }
 
-func newCheckpointer(loc location, gaps *gaps, log *slog.Logger) *checkpointer {
+func newCheckpointer(loc location, lulls *lull.Tracker, log *slog.Logger) *checkpointer {
 	ctx, cancel := context.WithCancel(context.Background())
-	k := &checkpointer{location: loc, gaps: gaps, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
+	k := &checkpointer{location: loc, lulls: lulls, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
 	k.requests = make(chan func())
 	k.wg.Go(func() { k.run(ctx) })
 	return k
@@ -75,7 +78,7 @@ func (s *Store) afterCommit(pages int, large bool) {
 		s.pages.least.Store(s.pages.used.Load())
 	}
 	s.readers.walPages.Store(int64(pages))
-	attempting := k.gaps.request(k.committed(pages, large), pages)
+	attempting := k.lulls.Request(k.committed(pages, large), pages > urgentPages)
 	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint
 	// needs two fsyncs, which delay the writes to the Raft log.
 	if large || !attempting && pages-k.lastWake >= checkpointPages {
@@ -137,9 +140,9 @@ func (k *checkpointer) request(ctx context.Context, complete func(pages int) err
 }
 
 // checkpoint runs one checkpoint. If it copies the whole WAL, it invokes the callback complete, which may
-// be nil. If the store is making a gap, checkpoint waits for that first, unless ctx is done.
+// be nil. If the store is making a lull, checkpoint waits for that first, unless ctx is done.
 func (k *checkpointer) checkpoint(ctx context.Context, complete func(pages int) error) error {
-	defer k.gaps.leave(k.gaps.enter(ctx, useCheckpoint))
+	defer k.lulls.Leave(k.lulls.Enter(ctx, lull.Checkpoint))
 	k.location.replacing.RLock()
 	defer k.location.replacing.RUnlock()
 	k.mu.Lock()

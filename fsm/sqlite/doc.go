@@ -38,11 +38,12 @@
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	dirtypages.go, debt.go                       what the next snapshot has to copy, and the space that it needs
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
-//	gap.go, restart.go                           restarting the WAL although its readers overlap
+//	restart.go                                   restarting the WAL although its readers overlap
 //	filekind.go, reclaim.go, trimmer.go          returning free space to the file system
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile copies
-// the database file for snapshots, and handles its free list. Only package engine reaches into SQLite's private memory.
+// the database file for snapshots, and handles its free list. Package lull tracks the users of the WAL. Only package
+// engine reaches into SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 )
 
 // maxPins is how many versions of the database a node keeps for transactions. Each takes a
@@ -34,7 +35,7 @@ func (s *Store) Pin() *Pin {
 	if s.replayUntil != 0 || pins >= maxPins {
 		return nil
 	}
-	r := q.internalReader(usePin)
+	r := q.internalReader(lull.Pin)
 	err := r.connect()
 	if err == nil {
 		err = r.Begin(0)
@@ -75,7 +76,7 @@ func (q *readers) revokePins() {
 			if r.c != nil {
 				r.drop()
 			}
-			q.gaps.leave(r.use)
+			q.lulls.Leave(r.use)
 			p.reader <- r
 		default:
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
@@ -27,7 +28,7 @@ type readers struct {
 	location location
 	running  chan struct{} // semaphore of running queries
 
-	gaps gaps
+	lulls lull.Tracker
 
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
@@ -62,7 +63,7 @@ func newReaders(loc location, limit int) *readers {
 type Reader struct {
 	readers    *readers
 	c          *conn
-	use        *walUse
+	use        *lull.Use
 	generation int
 	internal   bool  // true if the reader does not count as a running query
 	lent       int64 // the size of this reader's page cache, included in readers.lent
@@ -86,7 +87,7 @@ func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 	if err := q.awaitConnection(ctx); err != nil {
 		return nil, err
 	}
-	r := &Reader{readers: q, use: q.gaps.enter(ctx, useQuery)}
+	r := &Reader{readers: q, use: q.lulls.Enter(ctx, lull.Query)}
 	if err := r.connect(); err != nil {
 		r.Close()
 		return nil, err
@@ -102,7 +103,7 @@ func (s *Store) Running() int { return len(s.readers.running) }
 // Otherwise it only keeps the pages of this version, and does not load the schema.
 func (s *Store) view(compiles bool) (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
-		r := s.readers.internalReader(useView)
+		r := s.readers.internalReader(lull.View)
 		err := r.connect()
 		if err == nil {
 			err = r.Begin(0)
@@ -126,8 +127,8 @@ func (s *Store) view(compiles bool) (*Reader, error) {
 }
 
 // internalReader returns a Reader without a connection, which does not count as a running query. It never blocks.
-func (q *readers) internalReader(kind useKind) *Reader {
-	return &Reader{readers: q, internal: true, use: q.gaps.enter(context.Background(), kind)}
+func (q *readers) internalReader(kind lull.Kind) *Reader {
+	return &Reader{readers: q, internal: true, use: q.lulls.Enter(context.Background(), kind)}
 }
 
 // enlarge reopens r on a connection with enough memory for any schema, and begins a new read transaction.
@@ -188,7 +189,7 @@ func (r *Reader) Close() {
 	if r.c != nil {
 		r.release()
 	}
-	r.readers.gaps.leave(r.use)
+	r.readers.lulls.Leave(r.use)
 	if !r.internal {
 		r.readers.takeBack(r.lent)
 		<-r.readers.running
@@ -247,7 +248,7 @@ func (q *readers) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
-	q.gaps.cancel()
+	q.lulls.Cancel()
 	q.invalidate()
 }
 

@@ -8,83 +8,84 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // YieldQuery delays a new query while the store waits for the running queries to end, so that the WAL can restart. It
-// waits for one attempt at most, within the limits of WithGapTimeout. The caller must hold nothing that a running query
+// waits for one attempt at most, within the limits of WithLullTimeout. The caller must hold nothing that a running query
 // or a transaction may need, such as a turn on a core.
 func (s *Store) YieldQuery(ctx context.Context) {
-	s.yieldWhile(ctx, func(state gapState) bool { return state.holdsQueries })
+	s.yieldWhile(ctx, func(state lull.State) bool { return state.HoldsQueries })
 }
 
 // YieldAdmittedQuery is like YieldQuery for a query that has a turn on a core. It waits only for running queries,
 // because a transaction may need that turn.
 func (s *Store) YieldAdmittedQuery(ctx context.Context) {
-	s.yieldWhile(ctx, func(state gapState) bool { return state.onlyQueries })
+	s.yieldWhile(ctx, func(state lull.State) bool { return state.OnlyQueries })
 }
 
-func (s *Store) yieldWhile(ctx context.Context, holds func(gapState) bool) {
-	g := &s.readers.gaps
-	if first := g.state(); holds(first) {
-		ctx, cancel := WithGapTimeout(ctx)
+func (s *Store) yieldWhile(ctx context.Context, holds func(lull.State) bool) {
+	lulls := &s.readers.lulls
+	if first := lulls.State(); holds(first) {
+		ctx, cancel := WithLullTimeout(ctx)
 		defer cancel()
-		g.await(ctx, func(now gapState) bool { return now.attempt != first.attempt || !holds(now) })
+		lulls.Await(ctx, func(now lull.State) bool { return now.Attempt != first.Attempt || !holds(now) })
 	}
 }
 
-// WithGapTimeout returns the context in which a request waits for a restart of the WAL. It ends after MaxGapWait, or
+// WithLullTimeout returns the context in which a request waits for a restart of the WAL. It ends after lull.MaxWait, or
 // after half of the time that ctx has left, so that the request can still succeed.
-func WithGapTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	wait := MaxGapWait
+func WithLullTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	wait := lull.MaxWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
 	}
 	return context.WithTimeout(ctx, wait)
 }
 
-// ServeGaps calls offer whenever the readers have left a gap in which the WAL can restart, until ctx is done. offer must
-// call RunChore between two entries. Without ServeGaps, the waiting queries would depend on the arrival of an entry.
-func (s *Store) ServeGaps(ctx context.Context, offer func()) {
-	// An offer has no effect while a Lane has the writing connection. Such a Lane uses the gap itself, or is ending in
+// ServeLulls calls offer whenever the readers have left a lull in which the WAL can restart, until ctx is done. offer must
+// call RunChore between two entries. Without ServeLulls, the waiting queries would depend on the arrival of an entry.
+func (s *Store) ServeLulls(ctx context.Context, offer func()) {
+	// An offer has no effect while a Lane has the writing connection. Such a Lane uses the lull itself, or is ending in
 	// an entry after which RunChore is called anyway.
-	var served gapState
+	var served lull.State
 	for {
-		served = s.readers.gaps.await(ctx, func(now gapState) bool { return now != served })
+		served = s.readers.lulls.Await(ctx, func(now lull.State) bool { return now != served })
 		if ctx.Err() != nil {
 			return
 		}
-		if served.clear {
+		if served.Clear {
 			offer()
 		}
 	}
 }
 
-// WatchPinnedGaps calls began when the store tries to restart a WAL that Pins have been using, and calls the returned
+// WatchPinnedLulls calls began when the store tries to restart a WAL that Pins have been using, and calls the returned
 // function when that attempt has ended. In between, the caller must keep the whole cluster from beginning transactions
-// that need a Pin. WatchPinnedGaps returns when ctx is done.
-func (s *Store) WatchPinnedGaps(ctx context.Context, began func() (ended func())) {
-	g := &s.readers.gaps
+// that need a Pin. WatchPinnedLulls returns when ctx is done.
+func (s *Store) WatchPinnedLulls(ctx context.Context, began func() (ended func())) {
+	lulls := &s.readers.lulls
 	for {
-		first := g.await(ctx, func(now gapState) bool { return now.pinned && !now.clear })
+		first := lulls.Await(ctx, func(now lull.State) bool { return now.Pinned && !now.Clear })
 		if ctx.Err() != nil {
 			return
 		}
 		ended := began()
-		g.await(ctx, func(now gapState) bool { return now.attempt != first.attempt })
+		lulls.Await(ctx, func(now lull.State) bool { return now.Attempt != first.Attempt })
 		ended()
 	}
 }
 
-// ShareGap tells the store that the cluster holds transactions back. The store then restarts a WAL that is only half as
+// ShareLull tells the store that the cluster holds transactions back. The store then restarts a WAL that is only half as
 // long as usual, so that one pause serves all nodes.
-func (s *Store) ShareGap() { s.checkpointer.early.Store(true) }
+func (s *Store) ShareLull() { s.checkpointer.early.Store(true) }
 
-// useGap makes the next commit restart the WAL, if the readers have left a gap for that. Readers that begin afterwards
+// useLull makes the next commit restart the WAL, if the readers have left a lull for that. Readers that begin afterwards
 // read only the database file, and do not prevent the restart. The caller must own w, whose transaction must be empty.
-func (k *checkpointer) useGap(w *writer) error {
-	if !k.gaps.state().clear || !k.mu.TryLock() {
+func (k *checkpointer) useLull(w *writer) error {
+	if !k.lulls.State().Clear || !k.mu.TryLock() {
 		return nil
 	}
 	defer k.mu.Unlock()
@@ -118,10 +119,10 @@ func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
 				return err
 			}
 		}
-		if k.gaps.count(useView) > 0 {
+		if k.lulls.Count(lull.View) > 0 {
 			lastView = time.Now()
 		}
-		if time.Since(lastView) > MaxGapWait || !task.Sleep(ctx, space.Poll) {
+		if time.Since(lastView) > lull.MaxWait || !task.Sleep(ctx, space.Poll) {
 			return nil
 		}
 	}
@@ -164,7 +165,7 @@ func (k *checkpointer) truncate(w *writer) error {
 // held.
 func (k *checkpointer) restart(w *writer, mode sqlite3.CheckpointMode) (err error) {
 	var restarts bool
-	defer func() { k.gaps.finish(restarts) }()
+	defer func() { k.lulls.Finish(restarts) }()
 	if restarts, err = w.checkpoint(mode); restarts {
 		w.pages = 0
 		w.committed(0, false)

@@ -125,7 +125,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, fmt.Errorf("sqlite: open: %w", err)
 	}
 	s.readers = newReaders(s.location, cfg.Readers)
-	s.checkpointer = newCheckpointer(s.location, &s.readers.gaps, s.log)
+	s.checkpointer = newCheckpointer(s.location, &s.readers.lulls, s.log)
 	if !exists && !cfg.Open {
 		return s, nil
 	}
