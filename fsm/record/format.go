@@ -264,7 +264,6 @@ const (
 	// FormatUnusedViews is the format from which each statement is compiled as if no statement had used a view before.
 	FormatUnusedViews = 14
 
-	// FormatFailedDefinitions is the format from which the schema is loaded again after a change of the schema has
-	// failed to compile.
-	FormatFailedDefinitions = 14
+	// FormatKeptEstimates is the format from which compiling CREATE INDEX leaves the row estimate of its table as it is.
+	FormatKeptEstimates = 14
 )

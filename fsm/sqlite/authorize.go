@@ -37,9 +37,8 @@ type authorizer struct {
 	querying   bool // the statement is a query on the writing connection
 	validating bool // the statement is a write that is only being validated
 	script     bool // the statement is part of a script, which may use more pragmas
-	// explainedDefinition is true if a query on the writing connection has compiled a change of the schema.
-	// The connection must then be replaced.
-	explainedDefinition bool
+	// undo holds functions that revert what the compiler has changed in the schema; see noteLeftovers.
+	undo []func()
 	// open is true if the statement belongs to a client's open transaction, and is allowed to use temporary
 	// objects.
 	open        bool
@@ -67,7 +66,15 @@ func (a *authorizer) begin(sql string) {
 	a.reads, a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, nil, "", "", false
 }
 
-func (a *authorizer) end() { a.client, a.sql = false, "" }
+// end must follow begin, when the statement has been compiled.
+func (a *authorizer) end() {
+	if a.querying || a.rules.keepsEstimates {
+		for _, undo := range slices.Backward(a.undo) {
+			undo()
+		}
+	}
+	a.client, a.sql, a.undo = false, "", nil
+}
 
 // suspendClient treats statements as internal until resume is called. A virtual table compiles its own statements
 // in the middle of the first client statement that uses the table, and they must not count as part of it.
@@ -144,6 +151,9 @@ func (a *authorizer) authorize(
 	}
 	if a.client && a.quota.overdue() {
 		return a.deny(errSlow)
+	}
+	if a.client && a.writer {
+		a.noteLeftovers(action, name4th, schema)
 	}
 	if a.querying && a.client {
 		return a.authorizeRead(action, name3rd, name4th, schema, inner)
@@ -237,18 +247,15 @@ func changesTemporary(action sqlite3.AuthorizerActionCode, name3rd, schema strin
 	return schema == tempSchema && !(changesRows(action) && strings.HasPrefix(name3rd, "sqlite_"))
 }
 
-// changesDefinition reports whether an action creates, alters or drops an object.
-func changesDefinition(action sqlite3.AuthorizerActionCode) bool {
+// noteLeftovers prepares for the changes that the compilation of an action is about to make in the in-memory schema.
+func (a *authorizer) noteLeftovers(action sqlite3.AuthorizerActionCode, table, schema string) {
 	switch action {
-	case sqlite3.AUTH_CREATE_TABLE, sqlite3.AUTH_CREATE_TEMP_TABLE, sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_TEMP_TABLE,
-		sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_CREATE_TEMP_INDEX, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TEMP_INDEX,
-		sqlite3.AUTH_CREATE_VIEW, sqlite3.AUTH_CREATE_TEMP_VIEW, sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_TEMP_VIEW,
-		sqlite3.AUTH_CREATE_TRIGGER, sqlite3.AUTH_CREATE_TEMP_TRIGGER,
-		sqlite3.AUTH_DROP_TRIGGER, sqlite3.AUTH_DROP_TEMP_TRIGGER,
-		sqlite3.AUTH_CREATE_VTABLE, sqlite3.AUTH_DROP_VTABLE, sqlite3.AUTH_ALTER_TABLE:
-		return true
+	case sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_CREATE_TEMP_INDEX:
+		a.undo = append(a.undo, a.host.KeepRowEstimate(table, schema == tempSchema))
+	case sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_TEMP_TABLE, sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_TEMP_VIEW,
+		sqlite3.AUTH_DROP_VTABLE:
+		a.host.DistrustViews()
 	}
-	return false
 }
 
 func changesRows(action sqlite3.AuthorizerActionCode) bool {

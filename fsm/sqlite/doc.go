@@ -74,9 +74,9 @@
 //     offsets (engine/modules.go, engine/recursion.go; TestTwinAfterRestart).
 //  7. Shadow tables are protected only if their module is registered when the schema is loaded (conn.configure,
 //     writer.prepare; TestShadowTablesAreProtectedOnEveryConnection, TestShadowNameIsReservedAfterRollback).
-//  8. Compiling a statement that defines nothing changes only views and harmless caches in the schema, and marks the
-//     views as used (engine/views.go; TestOwnWorkLeavesTheSchemaAlone, TestHistories). Older records rely on the
-//     compilation of a DROP, which clears the cached columns of all views in its schema (views.go;
+//  8. The compiler changes only views, the row estimate of an indexed table, and harmless caches in the schema. It
+//     marks the views as used (engine/leftovers.go; TestOwnWorkLeavesTheSchemaAlone, TestHistories). Older records rely
+//     on the compilation of a DROP, which clears the cached columns of all views in its schema (views.go;
 //     TestQueryDoesNotFixTheColumnsOfAView, TestViewWithTheNameOfAShadowTable, TestColumnNamesHaveNoHistory).
 //  9. The preupdate hook reports every written row, except for virtual tables, truncated tables and CREATE TABLE
 //     AS. Virtual tables are written through three xUpdate methods (changelog.go, rowdigest.go; TestChanges,

@@ -25,6 +25,8 @@ INSERT INTO places(zip) SELECT 6 - value FROM generate_series(1, 5);
 INSERT INTO notes(job, body) SELECT value, value % 5 FROM generate_series(1, 20);
 CREATE VIEW work AS SELECT j.*, q.name FROM jobs j JOIN queues q ON q.id = j.queue;
 CREATE VIEW urgent AS SELECT * FROM work WHERE priority < 2;
+CREATE VIEW named(a, b) AS SELECT * FROM queues UNION ALL SELECT * FROM places;
+CREATE TABLE loops(a, b AS (c) STORED, c AS (b) STORED);
 CREATE VIEW addresses AS SELECT * FROM places;
 CREATE VIEW sized AS SELECT * FROM notes;
 CREATE VIRTUAL TABLE words USING fts5(status, content=work, content_rowid=id);
@@ -39,7 +41,7 @@ ANALYZE`
 const (
 	historyQueries = `SELECT q.name, w.status FROM queues q LEFT JOIN $V w ON w.queue = q.id AND w.id {=|>} 5
 SELECT * FROM (SELECT DISTINCT queue FROM $V LIMIT {1|1000}), {addresses|sized} LIMIT 3
-SELECT count(*) FROM {addresses|sized|words|pragma_table_list|sqlite_schema|scratch}
+SELECT count(*) FROM {addresses|sized|named|words|pragma_table_list|sqlite_schema|scratch}
 PRAGMA table_xinfo({work|urgent|addresses|sized})
 PRAGMA {table_list|quick_check|foreign_key_check}
 SELECT 1; {CREATE INDEX extra ON places(zip)|DROP VIEW sized}`
@@ -51,13 +53,15 @@ UPDATE addresses SET zip = {'02134'|'1.50'|3} WHERE id = {1|2} RETURNING zip
 INSERT INTO {notes|sized}(body) SELECT w.status FROM queues q LEFT JOIN $V w ON w.queue = q.id AND w.id = {5|?}
 {||EXPLAIN QUERY PLAN }INSERT INTO notes(body) SELECT n.id FROM places p, notes n WHERE p.zip {=|>} n.body LIMIT 4 RETURNING body
 INSERT OR {ROLLBACK|ABORT|REPLACE} INTO queues VALUES({1|3}, 'push')
-INSERT INTO words(words) VALUES('rebuild')`
+INSERT INTO {words(words) VALUES('rebuild')|loops VALUES(1)|notes(body) SELECT b FROM named, loops}`
 
 	historyDefinitions = `DROP TABLE places; CREATE TABLE places(id INTEGER PRIMARY KEY, zip {TEXT|INTEGER|REAL}); INSERT INTO places(zip) VALUES(2), (1); UPDATE addresses SET zip = '02134' RETURNING zip
 ALTER TABLE {jobs|places|notes} {ADD COLUMN more TEXT|ADD COLUMN more AS (id + 1)|DROP COLUMN more}
 CREATE {|UNIQUE }INDEX extra ON {places(zip)|queues(name)|notes(body)|jobs(queue, due)}
 CREATE INDEX extra ON places({zip COLLATE missing|raise(IGNORE)|abs(zip)})
-DROP INDEX extra
+DROP {INDEX extra|INDEX extra|TABLE loops|TRIGGER work_d}
+ALTER TABLE loops RENAME {TO knots|a TO z}
+CREATE {TABLE spare(a UNIQUE, b REFERENCES places)|TRIGGER spare AFTER INSERT ON notes BEGIN SELECT * FROM work; END}
 CREATE {|TEMP }VIEW scratch AS SELECT * FROM {$V|sized|scratch|missing}
 CREATE TEMP TABLE places(id, zip TEXT)
 DROP VIEW scratch
@@ -228,4 +232,21 @@ func TestHistories(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestUpgradeRemovesEstimates checks that what an older record has left on one connection does not affect later records.
+func TestUpgradeRemovesEstimates(t *testing.T) {
+	t.Parallel()
+	const tables = `CREATE TABLE few AS SELECT value AS a FROM generate_series(1, 5);
+		CREATE TABLE many AS SELECT value AS b FROM generate_series(1, 20); ANALYZE`
+	compareTwins(t, 1, func(w *twin) {
+		for i, script := range []string{tables, "CREATE INDEX i ON few(raise(IGNORE))"} {
+			index := uint64(i + 1)
+			w.begin(index)
+			w.change.Format = record.FormatKeptEstimates - 1
+			w.script(index, script)
+			w.end(index)
+		}
+		w.entry(3, "CREATE TABLE pairs AS SELECT a, b FROM few, many")
+	})
 }

@@ -217,6 +217,13 @@ func (w *writer) endRecord(op operation, err error) error {
 // setRules switches the writer to the rules of op, and starts capturing changes. A change of
 // format clears the caches, because the format affects how statements are compiled.
 func (w *writer) setRules(op operation) error {
+	if op.rules.keepsEstimates && !w.rules.keepsEstimates && !w.schema {
+		// An older record may have left an estimate behind. If the transaction has changed the schema, the reload at its
+		// end removes that estimate.
+		if err := w.c.exec(sqlReloadSchema); err != nil {
+			return err
+		}
+	}
 	if w.rules != op.rules {
 		w.rules = op.rules
 		w.log.invalidate()

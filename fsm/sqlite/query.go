@@ -90,13 +90,6 @@ func (a *authorizer) authorizeRead(
 	if !a.client || a.validating {
 		return a.authorize(action, name3rd, name4th, schema, inner)
 	}
-	if a.querying && changesDefinition(action) {
-		// Compiling such a statement changes the in-memory schema, which the writing connection keeps.
-		if syntax.FirstWord(a.sql) != "EXPLAIN" {
-			return a.deny(errWrites)
-		}
-		a.explainedDefinition = true
-	}
 	switch {
 	case action == sqlite3.AUTH_ANALYZE:
 		return sqlite3.AUTH_OK // statement.reads rejects ANALYZE later, as a write.

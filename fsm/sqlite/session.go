@@ -166,10 +166,8 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(
 	res, err := r.queryAt(ctx, q)
 	c.authorizer.querying, c.scratch.disk, c.scratch.refused = false, nil, nil
 	// Only this node runs the query, so it must not affect the transaction. If an error, such as a full
-	// disk, has ended the transaction, rebuild it on a new connection. Do the same if the query may have changed the
-	// in-memory schema. Loading the schema again would not restore it, because the transaction may have changed it too.
-	lost := r.c == nil || c.host.IOErr != nil || c.host.IsDoomed() || c.db.GetAutocommit()
-	if lost || c.authorizer.explainedDefinition {
+	// disk, has ended the transaction, rebuild it on a new connection.
+	if r.c == nil || c.host.IOErr != nil || c.host.IsDoomed() || c.db.GetAutocommit() {
 		if err := s.w.reconnect(); err != nil {
 			fail(err)
 		}

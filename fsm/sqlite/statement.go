@@ -36,13 +36,7 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 }
 
 func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQLResult, error) {
-	w.c.authorizer.schema = false
 	s, err := w.prepare(op.rules, op.x.Statements[index].SQL)
-	if w.c.authorizer.schema && op.rules.reloadsAfterFailure {
-		// The compiler has changed the in-memory schema, even if it has failed later.
-		w.schema = true
-		defer w.c.host.DistrustViews()
-	}
 	if err != nil {
 		return record.SQLResult{}, err
 	}
@@ -50,6 +44,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if s.schema {
 		w.schema = true
 		defer w.c.statements.clear() // The cached statements were compiled for the old schema.
+		defer w.c.host.DistrustViews()
 	}
 	if err := w.startStatement(op, index, s); err != nil {
 		return record.SQLResult{}, err

@@ -33,7 +33,10 @@ var harmless = map[string]string{
 	"table.zColAff":        "It is derived from the columns, and SQLite replaces the whole struct when they change.",
 	"index.zColAff":        "It is derived from the columns, which cannot change while the index exists.",
 	"table.tabFlags&0x100": "Only PRAGMA optimize reads TF_MaybeReanalyze, and that pragma never reaches SQLite.",
-	"view.nNVCol":          "SQLite sets it again whenever it computes the columns of the view.",
+	"table column.colFlags&0x80": "SQLite sets COLFLAG_NOTAVAIL anew whenever it computes generated columns, and leaves it " +
+		"set only in a table whose columns form a loop, which cannot have rows.",
+	"view.szTabRow": "Only a view with a list of column names has it, and SQLite sets it whenever it computes the columns.",
+	"view.nNVCol":   "SQLite sets it again whenever it computes the columns of the view.",
 }
 
 // structures maps "kind.field of object" to a value.

@@ -8,7 +8,7 @@
 //	host.go, random.go                  deterministic time and randomness
 //	connection.go, stack.go             the flags, counters, heap and stack of a connection
 //	program.go, value.go, schema.go     compiled statements, values, and the loaded schema
-//	views.go                            removing what the compiler leaves in views
+//	leftovers.go                        removing what the compiler leaves in the schema
 //	pager.go, filehooks.go              access to pages; observing reads, writes and their errors
 //	work.go, meter.go, hiddenwork.go    counting the work that SQLite's steps omit
 //	modules.go, recursion.go            virtual tables that behave alike on old and new connections
