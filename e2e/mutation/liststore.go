@@ -230,7 +230,7 @@ var storeMutations = []mutation{
 	{
 		name:   "stale-views",
 		breaks: "a write does not depend on earlier uses of a view",
-		file:   "fsm/sqlite/views.go",
+		file:   "fsm/sqlite/compile.go",
 		old:    "	c.host.ResetViews()\n",
 		new:    "",
 		by:     test("fsm/sqlite", "TestHistories"), says: "after work of its own|on a new connection",

@@ -73,6 +73,20 @@ func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
 	return stmt, nil
 }
 
+// resetViews removes what earlier compilations have left in the views, if a record is running. It must precede each
+// compilation of the record's statements. The leftovers differ between nodes, because of rehearsals, queries and
+// restarts, and they would change both the plan of a write and the types of its values.
+func (c *conn) resetViews() error {
+	if a := &c.authorizer; !a.inRecord || !a.rules.resetsViews {
+		return nil
+	}
+	if err := c.loadSchema(); err != nil {
+		return err
+	}
+	c.host.ResetViews()
+	return nil
+}
+
 // checkTail returns an error if a statement is followed by more than space and
 // comments.
 func (c *conn) checkTail(tail string) error {

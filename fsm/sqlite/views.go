@@ -2,20 +2,6 @@ package sqlite
 
 import "github.com/ncruces/go-sqlite3"
 
-// resetViews removes what earlier compilations have left in the views, if a record is running. It must precede each
-// compilation of the record's statements. The leftovers differ between nodes, because of rehearsals, queries and
-// restarts, and they would change both the plan of a write and the types of its values.
-func (c *conn) resetViews() error {
-	if a := &c.authorizer; !a.inRecord || !a.rules.resetsViews {
-		return nil
-	}
-	if err := c.loadSchema(); err != nil {
-		return err
-	}
-	c.host.ResetViews()
-	return nil
-}
-
 // forgetViewColumns drops the columns that SQLite has cached for views. It must follow each change of the
 // schema in a record to which resetViews does not apply.
 //
