@@ -266,4 +266,8 @@ const (
 
 	// FormatKeptEstimates is the format from which compiling CREATE INDEX leaves the row estimate of its table as it is.
 	FormatKeptEstimates = 14
+
+	// FormatUndoneStatistics is the format from which a record that rolls the shared transaction back also unloads the
+	// statistics of its ANALYZE, before the earlier records run again.
+	FormatUndoneStatistics = 14
 )

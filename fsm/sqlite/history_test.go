@@ -250,3 +250,18 @@ func TestUpgradeRemovesEstimates(t *testing.T) {
 		w.entry(3, "CREATE TABLE pairs AS SELECT a, b FROM few, many")
 	})
 }
+
+// TestRepeatIgnoresLaterStatistics runs a history in which a record analyzes the tables, and then rolls back an earlier
+// record whose plan depends on their statistics.
+func TestRepeatIgnoresLaterStatistics(t *testing.T) {
+	t.Parallel()
+	compareTwins(t, 1, func(w *twin) {
+		w.entry(1, `CREATE TABLE few(a UNIQUE); INSERT INTO few SELECT value FROM generate_series(1, 5);
+			CREATE TABLE many AS SELECT value AS b FROM generate_series(1, 200); CREATE TABLE pairs(a, b);
+			ANALYZE pairs`) // The first ANALYZE changes the schema, so SQLite itself would unload its statistics.
+		w.begin(2)
+		w.script(2, "INSERT INTO pairs SELECT a, b FROM many, few; INSERT INTO pairs SELECT a, b FROM few, many")
+		w.script(2, "ANALYZE; INSERT OR ROLLBACK INTO few VALUES(1)")
+		w.end(2)
+	})
+}

@@ -125,6 +125,12 @@ func (w *writer) reconnect() error {
 // redo begins the current entry's transaction again, and reruns the records of the entry that have
 // succeeded so far.
 func (w *writer) redo() error {
+	if w.schema && w.rules.undoesStatistics {
+		// SQLite keeps the statistics that an ANALYZE has loaded, although it has rolled that statement back.
+		if err := w.c.exec(sqlReloadSchema); err != nil {
+			return err
+		}
+	}
 	if err := w.begin(); err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ type rules struct {
 	allowsOrphans      bool // PRAGMA foreign_keys=UNCHECKED keeps violating rows.
 	resetsViews        bool // Each statement finds the views as if they had never been used.
 	keepsEstimates     bool // CREATE INDEX changes a row estimate only if it runs.
+	undoesStatistics   bool // Records are repeated without the statistics of a later ANALYZE.
 	current            bool // No newer format changes the behavior of records.
 }
 
@@ -78,6 +79,7 @@ func rulesOf(format uint64) rules {
 		allowsOrphans:      format >= record.FormatOrphans,
 		resetsViews:        format >= record.FormatUnusedViews,
 		keepsEstimates:     format >= record.FormatKeptEstimates,
+		undoesStatistics:   format >= record.FormatUndoneStatistics,
 		current:            format >= record.FormatVersioned,
 	}
 }
