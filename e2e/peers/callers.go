@@ -109,7 +109,7 @@ func (c *callers) call(due time.Time) call {
 	})
 }
 
-// An exchange sends a request and reads the response. Its results are those of callers.send.
+// An exchange sends a request and reads the response. It returns what callers.send returns.
 type exchange func() (status int, err error)
 
 // once starts n callers, each of which makes one exchange.

@@ -30,7 +30,7 @@ func preconnect(ctx context.Context, t *http.Transport, to *node) error {
 	return err
 }
 
-// transfer sends r, and passes the body of the response to read. Its results are those of callers.send.
+// transfer sends r, and passes the body of the response to read. It returns what callers.send returns.
 func transfer(t *http.Transport, r *http.Request, read func(io.Reader) error) (int, error) {
 	r.Header.Set("Content-Type", "application/json")
 	r.GetBody = nil // The transport must not repeat an upload.

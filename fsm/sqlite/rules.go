@@ -15,7 +15,7 @@ type rules struct {
 	primaryKeys        bool // Events include the primary keys of rows.
 	checkedColumns     bool // An added column may have constraints that need a check.
 	hidesReplayLog     bool // The catalogs omit the replay log.
-	exactForeignKeys   bool // One record's violations cannot hide those of another.
+	exactForeignKeys   bool // A record cannot hide the violations of later records.
 	fullTextSettings   bool // FTS5 uses its stored settings.
 	countsHiddenWork   bool // The work inside one instruction counts toward the quota.
 	reportsFull        bool // SQLITE_FULL has a message of its own.

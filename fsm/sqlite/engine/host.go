@@ -49,7 +49,7 @@ type Host struct {
 	zoneCalls     int          // number of local time conversions
 	phraseCounts  phraseCounts // see portableScores
 	fullTextPlans int          // how often SQLite has planned a search of an FTS5 table
-	viewResets    [2]viewReset // of the main and the temporary database
+	viewResets    [2]viewReset // the last resets in the main and the temporary database
 	// modulePrograms holds the compiled statements that virtual tables keep. The value is true if the statement may
 	// search an FTS5 table; see recursion.go.
 	modulePrograms map[Program]bool
