@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import sqlite3
 import unittest
 from contextlib import closing
 from uuid import UUID
@@ -74,13 +75,22 @@ class NumPyTest(ArgumentTest):
             (numpy.longdouble(0.5), 0.5, "real"),
         ]
         sql = "SELECT ?1, typeof(?1)"
-        with closing(dbapi.connect(URL)) as connection:
-            for value, *want in cases:
+        for value, *want in cases:
+            with self.subTest(type(value)):
+                self.assertEqual(list(self.db.query(sql, [value])[0].values()), want)
+
+    def test_driver_binds_as_sqlite3(self):
+        """Programs look up the rows that they have stored with such parameters."""
+        sql = "SELECT ?1, typeof(?1)"
+        sqlite3.register_adapter(numpy.int16, int)
+        self.addCleanup(sqlite3.adapters.pop, (numpy.int16, sqlite3.PrepareProtocol))
+        kinds = (numpy.int16, numpy.int64, numpy.bool_, numpy.float32, numpy.float64)
+        values = [kind(7) for kind in kinds] + [numpy.array([1, 2], "uint8")]
+        with closing(dbapi.connect(URL)) as ours, closing(sqlite3.connect(":memory:")) as twin:
+            for value in values:
                 with self.subTest(type(value)):
-                    self.assertEqual(list(self.db.query(sql, [value])[0].values()), want)
-                    self.assertEqual(list(connection.execute(sql, [value]).fetchone()), want)
-            array = numpy.array([1, 2], "uint8")
-            self.assertEqual(connection.execute(sql, [array]).fetchone(), (b"\1\2", "blob"))
+                    want = twin.execute(sql, [value]).fetchone()
+                    self.assertEqual(ours.execute(sql, [value]).fetchone(), want)
 
     def test_values_filters_and_ids(self):
         docs, seven = self.db.documents("numpy"), numpy.int64(7)

@@ -11,7 +11,7 @@ from typing import Any, Callable, Dict, List, Mapping, Optional, Type
 from uuid import UUID
 
 from ..errors import Error
-from ..models import from_numpy, param
+from ..models import param
 from .parse import Statement
 
 Converter = Callable[[bytes], Any]
@@ -62,8 +62,6 @@ def _lookup(parameters: Mapping[str, Any], name: Optional[str], position: int) -
 
 def _adapt(value: Any, position: int) -> Any:
     value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
-    if getattr(value, "ndim", None) == 0:  # sqlite3 would bind a NumPy number's bytes as a blob.
-        value = from_numpy(value)
     if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
         raise OverflowError("Python int too large to convert to SQLite INTEGER")
     if isinstance(value, float) and not math.isfinite(value):
