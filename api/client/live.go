@@ -14,6 +14,10 @@ import (
 
 const livePath = "/v1/sql/live"
 
+// maxLiveLag is how far the loop over a live query may fall behind. The node cannot skip the results that wait in the
+// network's buffers, so the client then opens another connection, which begins with the current result.
+const maxLiveLag = time.Second
+
 // Live is the result of a live query at one offset.
 type Live struct {
 	Offset uint64
@@ -81,6 +85,11 @@ type liveFeed struct {
 	results []Rows      // the latest result of each statement
 	offset  uint64      // the offset of these results
 	cluster string      // the id of the cluster that offset belongs to
+
+	// lag estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while
+	// the loop waits.
+	lag   time.Duration
+	asked time.Time // when the loop began to wait for the next result
 }
 
 func (l *liveFeed) reached() uint64 { return l.offset }
@@ -107,6 +116,7 @@ func (l *liveFeed) opened(head *response, _ string) error {
 		return errNoCluster
 	}
 	l.header = head.header
+	l.lag = 0
 	return nil
 }
 
@@ -116,6 +126,11 @@ func (l *liveFeed) deliver(f *frame) error {
 	}
 	if f.event != "result" {
 		return nil // Ignore an unknown event from a newer server.
+	}
+	received := time.Now()
+	l.lag = max(0, l.lag-received.Sub(l.asked))
+	if l.lag > maxLiveLag {
+		return errReopen
 	}
 	var event struct {
 		Offset  uint64
@@ -137,5 +152,7 @@ func (l *liveFeed) deliver(f *frame) error {
 	if !l.yield(&LiveResults{Offset: l.offset, Results: slices.Clone(l.results)}, nil) {
 		return errStopped
 	}
+	l.asked = time.Now()
+	l.lag += l.asked.Sub(received)
 	return nil
 }

@@ -707,22 +707,14 @@ export type Feed<T> = {
      */
     advance: (frame: Record<string, string>, data: any) => T | undefined;
     /**
+     * records that the consumer has asked for the next item
+     */
+    consumed?: (() => void) | undefined;
+    /**
      * returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
      * passes, the node does not count as failed
      */
     idleTimeout: () => number;
-};
-/**
- * the results of several live queries at one offset
- */
-export type LiveResults<T = {
-    rows: Record<string, any>[];
-}> = {
-    offset: number;
-    /**
-     * one for each statement
-     */
-    results: T[];
 };
 /**
  * selects the events of a stream; by default all
@@ -1222,6 +1214,18 @@ export type RowChange = {
 export type RowKey = Record<string, number | string | {
     blob: string;
 } | null>;
+/**
+ * the results of several live queries at one offset
+ */
+export type LiveResults<T = {
+    rows: Record<string, any>[];
+}> = {
+    offset: number;
+    /**
+     * one for each statement
+     */
+    results: T[];
+};
 export type Node = {
     url: string;
     /**

@@ -2776,6 +2776,7 @@ const REOPEN = new Error('the stream must be opened again');
  * @property {() => Call} call returns the parameters and the body for the next connection
  * @property {(headers: Headers, credential: string) => void} opened records that a node has accepted a connection
  * @property {(frame: Record<string, string>, data: any) => T | undefined} advance returns the item of a frame, if any
+ * @property {() => void} [consumed] records that the consumer has asked for the next item
  * @property {() => number} idleTimeout returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
  *   passes, the node does not count as failed
  */
@@ -2805,6 +2806,7 @@ async function* subscribe(caller, method, path, feed) {
           session.offset = Math.max(session.offset, item.offset);
         }
         yield item;
+        feed.consumed?.();
       }
       throw new Error('the stream has ended');
     } catch (error) {
@@ -2870,6 +2872,10 @@ async function* eventsOf(lines) {
  * @property {T[]} results one for each statement
  */
 
+/** How far the loop over a live query may fall behind. The node cannot skip the results that wait in the network's
+ *  buffers, so the client then opens another connection, which begins with the current result. */
+const MAX_LIVE_LAG = 1000;
+
 /** Implements `KissVDB.liveAll`.
  *  @type {(caller: Caller, statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults<any>, void>} */
 async function* liveRows(caller, statements) {
@@ -2892,6 +2898,11 @@ class LiveCursor {
   #body;
   /** @type {any[]} The latest result of each statement. */
   #results = [];
+  /** Estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while the
+   *  loop waits. */
+  #lag = 0;
+  /** When the loop last began to run its body or to wait. */
+  #since = 0;
   /** The offset of the latest results. */
   at = 0;
   cluster = '';
@@ -2918,6 +2929,7 @@ class LiveCursor {
     const cluster = headers.get('Kiss-Cluster') ?? '';
     if (cluster !== this.cluster) this.at = 0;
     this.cluster = cluster;
+    this.#lag = 0;
   }
 
   /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
@@ -2925,10 +2937,21 @@ class LiveCursor {
     if (event === 'error') throw new KissVDBError(data, { status: 400 });
     if (!this.cluster) throw new Error('the node has not joined a cluster yet');
     if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
+    this.#lag = Math.max(0, this.#lag - this.#lap());
+    if (this.#lag > MAX_LIVE_LAG) throw REOPEN;
     const { offset, results } = /** @type {LiveResults<any>} */ (data);
     this.at = offset;
     this.#results = results.map((result, i) => result ?? this.#results[i]);
     return { offset, results: [...this.#results] };
+  }
+
+  consumed() { this.#lag += this.#lap(); }
+
+  /** Returns the time since its previous call. */
+  #lap() {
+    const since = this.#since;
+    this.#since = performance.now();
+    return this.#since - since;
   }
 }
 

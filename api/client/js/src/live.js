@@ -5,7 +5,7 @@ import { KissVDBError, invalid } from './error.js';
 import { Literal, stringify } from './json.js';
 import { LIVE_PATH } from './reconnector.js';
 import { EXACT, decodeRows } from './sql.js';
-import { IDLE_TIMEOUT, subscribe } from './subscription.js';
+import { IDLE_TIMEOUT, REOPEN, subscribe } from './subscription.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./sql.js').Params} Params */
@@ -16,6 +16,10 @@ import { IDLE_TIMEOUT, subscribe } from './subscription.js';
  * @property {number} offset
  * @property {T[]} results one for each statement
  */
+
+/** How far the loop over a live query may fall behind. The node cannot skip the results that wait in the network's
+ *  buffers, so the client then opens another connection, which begins with the current result. */
+const MAX_LIVE_LAG = 1000;
 
 /** Implements `KissVDB.liveAll`.
  *  @type {(caller: Caller, statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults<any>, void>} */
@@ -39,6 +43,11 @@ class LiveCursor {
   #body;
   /** @type {any[]} The latest result of each statement. */
   #results = [];
+  /** Estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while the
+   *  loop waits. */
+  #lag = 0;
+  /** When the loop last began to run its body or to wait. */
+  #since = 0;
   /** The offset of the latest results. */
   at = 0;
   cluster = '';
@@ -65,6 +74,7 @@ class LiveCursor {
     const cluster = headers.get('Kiss-Cluster') ?? '';
     if (cluster !== this.cluster) this.at = 0;
     this.cluster = cluster;
+    this.#lag = 0;
   }
 
   /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
@@ -72,9 +82,20 @@ class LiveCursor {
     if (event === 'error') throw new KissVDBError(data, { status: 400 });
     if (!this.cluster) throw new Error('the node has not joined a cluster yet');
     if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
+    this.#lag = Math.max(0, this.#lag - this.#lap());
+    if (this.#lag > MAX_LIVE_LAG) throw REOPEN;
     const { offset, results } = /** @type {LiveResults<any>} */ (data);
     this.at = offset;
     this.#results = results.map((result, i) => result ?? this.#results[i]);
     return { offset, results: [...this.#results] };
+  }
+
+  consumed() { this.#lag += this.#lap(); }
+
+  /** Returns the time since its previous call. */
+  #lap() {
+    const since = this.#since;
+    this.#since = performance.now();
+    return this.#since - since;
   }
 }

@@ -22,6 +22,7 @@ export const REOPEN = new Error('the stream must be opened again');
  * @property {() => Call} call returns the parameters and the body for the next connection
  * @property {(headers: Headers, credential: string) => void} opened records that a node has accepted a connection
  * @property {(frame: Record<string, string>, data: any) => T | undefined} advance returns the item of a frame, if any
+ * @property {() => void} [consumed] records that the consumer has asked for the next item
  * @property {() => number} idleTimeout returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
  *   passes, the node does not count as failed
  */
@@ -51,6 +52,7 @@ export async function* subscribe(caller, method, path, feed) {
           session.offset = Math.max(session.offset, item.offset);
         }
         yield item;
+        feed.consumed?.();
       }
       throw new Error('the stream has ended');
     } catch (error) {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any, AsyncGenerator, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar
 
 from .call import STALE_WAIT_MS, Options, response_error
@@ -9,9 +10,14 @@ from .core import Core
 from .models import Live, LiveResults, Params, Query, Rows, encode, read_rows, statement
 from .reconnect import LIVE_PATH
 from .request import Request, read_request
-from .subscription import Feed, subscribe
+from .subscription import Feed, Reopen, subscribe
 
 T = TypeVar("T")
+
+# How far the loop over a live query may fall behind. The node cannot skip the results that wait in
+# the network's buffers, so the client then opens another connection, which begins with the current
+# result.
+MAX_LAG = 1.0
 
 
 def live(core: Core, options: Options, sql: str, params: Params) -> AsyncGenerator[Live, None]:
@@ -41,6 +47,10 @@ class LiveCursor(Feed[T]):
         self._cluster = ""  # the cluster that `at` belongs to
         self._headers: Mapping[str, str] = {}  # the response headers of the current connection
         self._results: List[Dict[str, Any]] = []  # the latest result of each statement
+        # Estimates how long the next result has been waiting. It grows while the loop's body runs,
+        # and shrinks while the loop waits.
+        self._lag = 0.0
+        self._since = time.monotonic()  # when the loop last began to run its body or to wait
 
     def next_request(self) -> Request:
         options = self._options
@@ -58,16 +68,29 @@ class LiveCursor(Feed[T]):
         if not headers.get("kiss-cluster"):
             raise ConnectionError("the node has not joined a cluster yet")
         self._headers = headers
+        self._lag = 0.0
 
     def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[T]:
         if kind == "error":
             raise response_error(400, self._headers, encode(data))
         if kind != "result":
             return None  # Ignore an unknown event from a newer server.
+        self._lag = max(0.0, self._lag - self._lap())
+        if self._lag > MAX_LAG:
+            raise Reopen
         self._results = [result or self._results[i] for i, result in enumerate(data["results"])]
         self.at, self._cluster = data["offset"], self._headers["kiss-cluster"]
         self._options.session.observe(self._cluster, self.at)
         return self._item(self.at, [read_rows(result) for result in self._results])
+
+    def consumed(self) -> None:
+        self._lag += self._lap()
+
+    def _lap(self) -> float:
+        """Return the time since the previous call."""
+        since = self._since
+        self._since = time.monotonic()
+        return self._since - since
 
 
 def _statement(query: Query) -> Dict[str, Any]:

@@ -66,6 +66,9 @@ class Feed(ABC, Generic[T]):
     def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[T]:
         """Advance past a frame and return its item, or None if it is to be skipped."""
 
+    def consumed(self) -> None:
+        """Record that the consumer has asked for the next item."""
+
     def deadline(self) -> float:
         """Return when to open the connection again, unless another frame has arrived."""
         return FOREVER
@@ -98,6 +101,7 @@ async def subscribe(
                     item = feed.advance(kind, id, data)
                     if item is not None:
                         yield item
+                        feed.consumed()
                     watchdog.deadline = feed.deadline()
             finally:
                 stop.attach(None)
