@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/backlog"
+	"github.com/kissvdb/kissvdb/e2e/corpus"
 )
 
 const megabyte = 1_000_000
@@ -43,6 +44,7 @@ func disturbances() []disturbance {
 		// The bystanders never leave, which changes what a node learns about the patience of its callers.
 		{"impatient-alone", impatientQueries, everybody},
 		{"vectors", vectorUploads, nobody},
+		{"text-index", textIndexBuild, nobody},
 		{"sql-lock", writesBehindLock, sqlWriters},
 		{"no-majority", writesWithoutMajority, writers},
 		{"downloads", slowDownloads, nobody},
@@ -126,6 +128,20 @@ func vectorUploads(_ context.Context, s *scene) (starter, error) {
 	})
 	err := sendEach(s.target, post("/v1/vector/bulk", `{"dim":%d,"metric":"cosine"}`, dim))
 	return patiently(workers, uploads...), err
+}
+
+// textIndexBuild sends the first search of a collection, which builds its text index.
+func textIndexBuild(_ context.Context, s *scene) (starter, error) {
+	const articles = 200_000
+	generator := corpus.NewGenerator()
+	writes := batches("/v1/tx", `{"operations":[%s]}`, articles, func(i int) string {
+		return fmt.Sprintf(`{"op":"doc.put","collection":"articles","id":"%d","doc":{"text":%q}}`, i, generator.Text(i))
+	})
+	err := sendEach(s.target, writes...)
+	search := post("/v1/doc/articles/search", `{"text":%q,"limit":10}`, generator.Question(0))
+	return func(_ context.Context, c *callers) {
+		c.once(1, func() (int, error) { return c.send(s.target, search, s.cutoff) })
+	}, err
 }
 
 func writesBehindLock(_ context.Context, s *scene) (starter, error) {

@@ -130,6 +130,9 @@ func (s *scene) achieved(all calls) string {
 	results := float64(s.results.Load()) / s.cutoff.Sub(s.start).Seconds()
 	result := fmt.Sprintf("%.2f successes/s %.1f MB/s %.1f results/s %d refused %d failed %d unanswered",
 		rate, download, results, all.count(refused), all.count(failed), all.count(abandoned))
+	if len(all) == 1 {
+		result += fmt.Sprintf(" %.0f call-ms", all.percentile(50, elapsed))
+	}
 	if s.capacity > 0 {
 		result += fmt.Sprintf(" %.2f capacity/s %.0f successes-%%", s.capacity, 100*rate/s.capacity)
 	}
