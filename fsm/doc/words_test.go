@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"runtime/metrics"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
@@ -42,11 +43,21 @@ func TestWordsOnSeveralCores(t *testing.T) {
 		small := cache.New()
 		small.SetLimit(100 << 20) // This is enough for the indexes, but not for two builds at once.
 		want, wantBytes := run(small)
+		before := goroutinesCreated()
 		got, bytes := run(cache.New())
+		if goroutinesCreated() < before+2 {
+			t.Errorf("%s has built its indexes on one core", name)
+		}
 		if !reflect.DeepEqual(got, want) || bytes != wantBytes {
 			t.Errorf("%s: %v with %d bytes of indexes, want %v with %d", name, got, bytes, want, wantBytes)
 		}
 	}
+}
+
+func goroutinesCreated() uint64 {
+	sample := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
 }
 
 type wordRead func(context.Context, *doc.Reader) (any, error)
