@@ -36,7 +36,7 @@ func useWritableTemp(env environment) error {
 
 // Scratch holds the flag of commands that need a temporary copy of a backup's data.
 type Scratch struct {
-	Temp Path `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system, or else DATA_DIR or the working folder."`
+	Temp Path `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is the system's temporary folder, or else DATA_DIR or the working folder."`
 }
 
 // withTemp creates a temporary directory and passes it to the callback as Config.Dir. It removes the
