@@ -65,7 +65,9 @@ func (c *cleaner) discard(ctx context.Context) {
 			continue
 		}
 		c.Store.Vectors().FreeDiskSpace()
-		if err := errors.Join(c.Rebuilder.FreeSpace(), c.removeOld(ctx)); err != nil && ctx.Err() == nil {
+		damagedErr := c.Rebuilder.FreeSpace()
+		_, oldErr := c.removeOld(ctx)
+		if err := errors.Join(damagedErr, oldErr); err != nil && ctx.Err() == nil {
 			c.Logger.Warn("low disk: cannot remove old files yet", "error", err)
 			task.Sleep(ctx, cleanupRetry)
 		}
@@ -73,8 +75,8 @@ func (c *cleaner) discard(ctx context.Context) {
 }
 
 // removeOld removes older snapshots and part of the log. It leaves a gap in the continuous backup only if writes or
-// other work lack the space.
-func (c *cleaner) removeOld(ctx context.Context) error {
+// other work lack the space. spared is the size of the log that remains only for that backup.
+func (c *cleaner) removeOld(ctx context.Context) (spared int64, err error) {
 	urgent := c.Disk.State() != space.Ample || c.account.Awaited()
 	return c.Replica.Snapshots.MakeRoom(ctx, urgent)
 }
@@ -118,7 +120,9 @@ func (c *cleaner) runRound(ctx context.Context) round {
 	awaitWAL(ctx, c.Store, c.Disk.Account, smallWAL)
 	r := round{began: time.Now(), index: c.applied()}
 	busy := c.Disk.Busy()
-	err := errors.Join(c.replaceSnapshots(ctx), c.removeOld(ctx))
+	snapshotErr := c.replaceSnapshots(ctx)
+	spared, oldErr := c.removeOld(ctx)
+	err := errors.Join(snapshotErr, oldErr)
 	if r.failed = err != nil; r.failed && !c.last.failed && ctx.Err() == nil {
 		c.Logger.Warn("low disk: cannot free space yet", "error", err)
 	}
@@ -126,7 +130,7 @@ func (c *cleaner) runRound(ctx context.Context) round {
 	r.available, r.waste = c.Disk.Available(), c.Store.Waste()
 	r.unfinished = !r.failed && r.waste > 0 && (c.last.waste == 0 || r.waste < c.last.waste)
 	if !r.unfinished || c.account.Awaited() {
-		r.unfinished = c.shrinkHistory() || r.unfinished
+		r.unfinished = c.shrinkHistory(spared) || r.unfinished
 	}
 	r.futile = !r.unfinished && !busy && !c.Disk.Busy()
 	r.next = time.Now().Add(min(cleanupPause+cleanupShare*time.Since(r.began), longestCleanupPause))
@@ -134,9 +138,9 @@ func (c *cleaner) runRound(ctx context.Context) round {
 }
 
 // shrinkHistory removes the oldest events if space is still needed, and reports whether it did. Their files are freed
-// by the next snapshot.
-func (c *cleaner) shrinkHistory() bool {
-	events, shortfall := c.Store.Events(), c.Disk.Shortfall()
+// by the next snapshot. The bytes that removeOld has spared count as free, because they give way when they are needed.
+func (c *cleaner) shrinkHistory(spared int64) bool {
+	events, shortfall := c.Store.Events(), c.Disk.Shortfall()-spared
 	// A vacuum or a snapshot that would not fit anyway is no reason to give up the history. Both may use the reserve.
 	removable := events.Stats().Bytes + c.Store.Waste() + c.Store.SQL().UsedBytes()
 	hopeless := c.Disk.Available() >= space.Cleanup && shortfall > removable+space.Cleanup

@@ -117,15 +117,18 @@ func (m *Manager) Trim(ctx context.Context) error {
 
 // MakeRoom frees space on a disk that is nearly full: it removes all snapshots but the
 // newest, and part of the log. The entries that KeepLog protects give way only if urgent is true.
-func (m *Manager) MakeRoom(ctx context.Context, urgent bool) error {
+// Otherwise spared estimates how many more bytes an urgent call would free.
+func (m *Manager) MakeRoom(ctx context.Context, urgent bool) (spared int64, err error) {
 	if err := m.keepNewest(ctx); err != nil {
-		return err
+		return 0, err
 	}
-	needed := m.firstNeeded()
-	if !urgent {
-		needed = min(needed, m.wanted.Load())
+	limit := storage.SmallLog(m.cfg.LogBytes) / 2
+	needed, wanted := m.firstNeeded(), m.wanted.Load()
+	if urgent || needed <= wanted {
+		return 0, m.cfg.Storage.CompactLog(limit, needed, wanted)
 	}
-	return m.cfg.Storage.CompactLog(storage.SmallLog(m.cfg.LogBytes)/2, needed, m.wanted.Load())
+	err = m.cfg.Storage.CompactLog(limit, wanted, wanted)
+	return m.cfg.Storage.LogExcess(limit), err
 }
 
 // keepNewest verifies the newest snapshot, and removes all others.

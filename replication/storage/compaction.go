@@ -161,8 +161,7 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 // the log.
 func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	small := SmallLog(logBytes)
-	// Leave room for the next segment, and for the entries that are written during the compaction.
-	room := 2 * segmentBytes(logBytes)
+	room := growthRoom(logBytes)
 	if s.segments.bytes() <= small-room || s.Halt() != nil {
 		return nil
 	}
@@ -174,6 +173,15 @@ func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	last = max(last, s.segments.excess(logBytes-room, newest-1))
 	return s.Log.compact(min(last, needed-1))
 }
+
+// LogExcess returns how many bytes CompactLog would free if no entries had to be kept.
+func (s *Store) LogExcess(logBytes uint64) int64 {
+	return max(int64(s.segments.bytes())-int64(logBytes-growthRoom(logBytes)), 0)
+}
+
+// growthRoom returns the space that a compaction leaves below logBytes, for the next segment and for the entries that
+// are written meanwhile.
+func growthRoom(logBytes uint64) uint64 { return 2 * segmentBytes(logBytes) }
 
 // SmallLog returns the log size in bytes below which compaction keeps even the entries that no snapshot or backup
 // needs. logBytes is the configured size limit of the log.
