@@ -54,6 +54,32 @@ func TestNeededVoterIsNotDemoted(t *testing.T) {
 	})
 }
 
+// TestSilentNonVoterDelaysNoDemotion starts one of two voters without its volume shortly before the leader's lease
+// ends, while a non-voter does not answer.
+func TestSilentNonVoterDelaysNoDemotion(t *testing.T) {
+	var silent atomic.Bool
+	tune := func(cfg *Config) {
+		cfg.Cluster.Info = func() []byte {
+			for cfg.ID == "n3" && silent.Load() {
+				time.Sleep(10 * time.Millisecond)
+			}
+			return nil
+		}
+	}
+	simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
+		n1 := c.nodes["n1"]
+		must(t, n1.Members.Add(t.Context(), "n3", c.nodes["n3"].addr, false))
+		c.writeEntries("n1", 1)
+		silent.Store(true)
+		defer silent.Store(false)
+		c.crash("n2")
+		c.nodes["n2"].dir = t.TempDir()
+		time.Sleep(n1.cfg.Timeouts.Heartbeat - n1.cfg.Timeouts.Probe/2)
+		c.start("n2", nil)
+		c.expectWrites("n1", "n2")
+	})
+}
+
 // TestStalledLeaderRepeatsHandover loses the vote request of the first successor of a leader whose disk has stalled.
 func TestStalledLeaderRepeatsHandover(t *testing.T) {
 	var stalled atomic.Bool

@@ -318,16 +318,20 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 }
 
 // countVoters returns the number of voters other than id, and how many of them are reachable.
+// It waits for no other member, because a leader that needs the voter id must demote it before the lease ends.
 func (a *Admin) countVoters(ctx context.Context, id string) (all, up int) {
-	for _, m := range a.List(ctx) {
-		if m.Voter && m.ID != id {
-			all++
-			if m.Reachable {
-				up++
-			}
+	var voters []raft.Server
+	for _, s := range a.cfg.Roster.Servers() {
+		if s.Suffrage == raft.Voter && string(s.ID) != id {
+			voters = append(voters, s)
 		}
 	}
-	return all, up
+	for _, m := range a.statusOf(ctx, voters) {
+		if m.Reachable {
+			up++
+		}
+	}
+	return len(voters), up
 }
 
 func (a *Admin) transfer(ctx context.Context, id string) error {

@@ -41,10 +41,12 @@ type info struct {
 
 // List asks all members for their status. It waits at most Timeouts.Probe plus an allowance for network
 // latency.
-func (a *Admin) List(ctx context.Context) []Status {
+func (a *Admin) List(ctx context.Context) []Status { return a.statusOf(ctx, a.cfg.Roster.Servers()) }
+
+// statusOf is like List for the given members.
+func (a *Admin) statusOf(ctx context.Context, servers []raft.Server) []Status {
 	ctx, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Probe, peer.CallTrips)
 	defer cancel()
-	servers := a.cfg.Roster.Servers()
 	all := make([]Status, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
