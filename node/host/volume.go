@@ -12,7 +12,8 @@ import (
 // FindSQLVolume finds out whether the SQL database at path is on another file system than the data directory. It must
 // be called after the data directory is locked, and before d is used concurrently.
 //
-// That is the case if no hard link can connect the two, unless they are two mounts of the same space.
+// That is the case if no hard link can connect the two, unless they are two mounts of the same space. A file system
+// that reports no size, such as ramfs, does not count, because it would always seem full.
 func (d *Disk) FindSQLVolume(path string) error {
 	dir, link := filepath.Dir(path), path+".link"
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -23,10 +24,15 @@ func (d *Disk) FindSQLVolume(path string) error {
 	if err == nil {
 		return os.Remove(link)
 	}
-	if errors.Is(err, syscall.EXDEV) && !sharesSpace(d.dir, dir) {
+	if errors.Is(err, syscall.EXDEV) && reportsSize(dir) && !sharesSpace(d.dir, dir) {
 		d.sqlDir = dir
 	}
 	return nil
+}
+
+func reportsSize(dir string) bool {
+	_, total, err := diskSpace(dir)
+	return err == nil && total > 0
 }
 
 // sharesSpace reports whether two directories are on the same device, and have no project quotas of different sizes.
