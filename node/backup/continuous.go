@@ -163,15 +163,15 @@ func (c *continuous) openWriter(ctx context.Context) (*writer, error) {
 
 // takeOver continues the backup from where the last leader left it.
 func (c *continuous) takeOver(ctx context.Context) (*writer, error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	opening, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	w, err := c.openWriter(ctx)
+	w, err := c.openWriter(opening)
 	if err != nil {
 		return nil, err
 	}
 	signature := w.cluster + "-" + c.src.NodeID
-	if err = w.locate(ctx); err == nil {
-		err = w.repository.Sign(ctx, signature)
+	if err = w.locate(opening); err == nil {
+		err = w.repository.Sign(opening, signature)
 	}
 	if err != nil {
 		w.close()

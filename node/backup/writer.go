@@ -61,6 +61,10 @@ type writer struct {
 	olderFull bool
 	// plainAt is the index of the newest backup if the repository had only backups without a log, and otherwise zero.
 	plainAt uint64
+
+	// recalled delivers when the latest gap that recallGaps has found was closed. It is nil before that call.
+	recalled     <-chan time.Time
+	cancelRecall context.CancelFunc
 }
 
 // locate initializes w from the repository's content. In particular, it sets w.at to the index after which the
@@ -99,14 +103,33 @@ func (w *writer) locate(ctx context.Context) error {
 	return err
 }
 
-// recallGaps renews the warning about the gaps that earlier writers have left, unless w is about to fill them. Backups
-// that this node cannot read must not keep it from writing, so errors are ignored.
+// recallGaps starts to look for the gaps that earlier writers have left, except for those that w is about to fill.
+// Reading the older backups must not keep w from writing, so it happens in the background, and errors are ignored.
 func (w *writer) recallGaps(ctx context.Context) {
-	gaps, _ := w.repository.Gaps(ctx, maxListed)
-	for _, gap := range gaps {
-		if gap.Cluster == w.cluster && gap.Index <= w.at && gap.Closed.After(w.progress.Load().Gap) {
-			w.progress.update(func(p *Progress) { p.Gap = gap.Closed })
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	at, recalled := w.at, make(chan time.Time, 1)
+	w.recalled, w.cancelRecall = recalled, cancel
+	go func() {
+		defer close(recalled)
+		var latest time.Time
+		gaps, _ := w.repository.Gaps(ctx, maxListed)
+		for _, gap := range gaps {
+			if gap.Cluster == w.cluster && gap.Index <= at && gap.Closed.After(latest) {
+				latest = gap.Closed
+			}
 		}
+		recalled <- latest
+	}()
+}
+
+// pollRecall renews the warning about gaps once recallGaps has found one.
+func (w *writer) pollRecall() {
+	select {
+	case closed := <-w.recalled:
+		if closed.After(w.progress.Load().Gap) {
+			w.progress.update(func(p *Progress) { p.Gap = closed })
+		}
+	default:
 	}
 }
 
@@ -140,12 +163,17 @@ func (w *writer) close() {
 		w.full.cancel()
 		<-w.full.done //nolint:errcheck // it was cancelled
 	}
+	if w.recalled != nil {
+		w.cancelRecall()
+		<-w.recalled
+	}
 	w.repository.Close()
 }
 
 // step writes the new log entries, and starts a full backup if one is due.
 func (w *writer) step(ctx context.Context) (err error) {
 	w.pollFull()
+	w.pollRecall()
 	if w.canLog() {
 		writing, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
