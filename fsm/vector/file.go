@@ -203,6 +203,8 @@ type file struct {
 	records uint64
 	buf     []byte
 
+	allocation durable.Allocation
+
 	directory *directory // nil for an in-memory store
 	name      string     // the current file name, guarded by directory.mu
 	// residentBytes is the memory budget for this file's vectors. The earliest rows stay in memory until
@@ -261,7 +263,7 @@ func (f *file) flush() error {
 	}
 	defer f.files.release(f)
 	offset := f.size - int64(len(f.buf))
-	durable.AllocateAhead(opened, offset, int64(len(f.buf)))
+	f.allocation.Extend(opened, offset, int64(len(f.buf)))
 	_, err = opened.WriteAt(f.buf, offset)
 	if cap(f.buf) <= maxBufferKept {
 		f.files.swapBuffer(f.buf[:0])
