@@ -116,3 +116,30 @@ func TestJobsPassACrowd(t *testing.T) {
 		})
 	}
 }
+
+// Overruns of other kinds must not make a kind wait longer once it is suspected itself.
+func TestSuspectsDoNotPayForEarlierOverruns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBackground(2)
+		overrun := func(job *Job) {
+			time.Sleep(job.Limit())
+			job.Overrun()
+			job.End(job.Limit())
+		}
+		for range 200 {
+			job, _ := b.Enter(t.Context(), 1, 0)
+			overrun(job)
+		}
+		job, _ := b.Enter(t.Context(), 2, 0)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { loadBackground(t, b, 30*time.Second, map[time.Duration]int{5 * time.Millisecond: 20}) })
+		wg.Go(func() { overrun(job) })
+		began := time.Now()
+		suspect, _ := b.Enter(t.Context(), 2, 0)
+		suspect.End(0)
+		if wait := time.Since(began); wait > time.Second {
+			t.Errorf("the suspected job has waited for %v", wait)
+		}
+	})
+}
