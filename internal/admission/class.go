@@ -127,12 +127,26 @@ func (c *class) isInDemand() bool {
 // isLosingWork reports whether many callers give up, and their reads are long enough to be cut off.
 func (c *class) isLosingWork(now time.Time) bool { return c.id != quick && c.patience.isShort(now) }
 
+// nextToYield returns the holder that loses its slot first, and when. c must have a holder. For long, see flow.isFlood.
+func (c *class) nextToYield(long int, now time.Time) (first *Turn, end time.Time) {
+	for _, t := range c.holders {
+		if at := c.slotEnd(t, long, now); first == nil || at.Before(end) {
+			first, end = t, at
+		}
+	}
+	return first, end
+}
+
 // slotEnd returns when t loses its slot. While many callers give up, an expensive read keeps the slot for as long as
-// they would wait, because reads that share the processor would all finish too late.
-func (c *class) slotEnd(t *Turn, now time.Time) time.Time {
-	hold := c.holdTime
-	if c.isLosingWork(now) {
+// they would wait, because reads that share the processor would all finish too late. An exception in its flow
+// makes way early, because the reads behind it are probably cheaper.
+func (c *class) slotEnd(t *Turn, long int, now time.Time) time.Time {
+	f, hold, losing := t.flow, c.holdTime, c.isLosingWork(now)
+	if losing {
 		hold = max(hold, min(c.patience.longest, c.patience.shortUntil.Sub(t.granted)))
+	}
+	if !f.isFlood(long) && (f.sampled > 0 || !losing) {
+		hold = min(hold, f.overrunTime())
 	}
 	return t.granted.Add(hold)
 }

@@ -104,7 +104,7 @@ func (c *Cores) arrive(t *Turn, kind Kind) bool {
 
 // classify updates the cost of f, and moves f with its waiters to the class for that cost.
 func (c *Cores) classify(f *flow, now time.Time) {
-	id, cost := f.estimate(c.slots)
+	id, cost := f.estimate(c.slots, c.long)
 	to := &c.classes[id]
 	if to != f.class && f.waiters.Len() > 0 {
 		f.class.removeFlow(f)
@@ -145,13 +145,13 @@ func (c *Cores) start(t *Turn, now time.Time) {
 	c.stats.Used++
 }
 
-// vacate takes the slot from t, and charges its flow for the time by which t has exceeded the expected cost.
+// vacate takes the slot from t, and charges its flow for the time by which t has exceeded the measured cost.
 func (c *Cores) vacate(t *Turn, now time.Time) {
 	f, held := t.flow, now.Sub(t.granted)
 	t.class.holders = without(t.class.holders, t)
 	t.paced.Store(true)
 	f.holding--
-	f.served += max(min(held, f.class.holdTime)-f.cost, 0)
+	f.served += max(min(held, f.class.holdTime)-f.measured(), 0)
 	if held >= excuseTime {
 		t.class.excused = now
 	}
@@ -167,7 +167,8 @@ func (c *Cores) serve(now time.Time) {
 		class := &c.classes[i]
 		c.fill(class, now)
 		if c.mayReclaim(class) {
-			c.wakeBy(class.slotEnd(class.holders[0], now))
+			_, end := class.nextToYield(c.long, now)
+			c.wakeBy(end)
 		}
 	}
 }
@@ -179,8 +180,8 @@ func (c *Cores) mayReclaim(class *class) bool {
 // reclaim turns the reads that have held a slot of class for too long into long reads.
 func (c *Cores) reclaim(class *class, now time.Time) {
 	for c.mayReclaim(class) {
-		t := class.holders[0]
-		if now.Before(class.slotEnd(t, now)) {
+		t, end := class.nextToYield(c.long, now)
+		if now.Before(end) {
 			return
 		}
 		c.vacate(t, now)
@@ -278,6 +279,7 @@ func (c *Cores) finish(t *Turn, left bool, now time.Time) {
 	}
 	if !left {
 		t.class.noteSuccess(t)
+		f.noteSuccess()
 		f.widen(t, now)
 	}
 	c.classify(f, now)
@@ -290,6 +292,7 @@ func (c *Cores) abandon(t *Turn, now time.Time) {
 		return // The caller has had a part of its result, so nothing is known about its patience.
 	}
 	t.class.noteLoss(t, now)
+	t.flow.noteLoss()
 	t.flow.narrow(t, now)
 	c.refuseOverdue(t.flow, now)
 }

@@ -12,6 +12,13 @@ const (
 	mediumCost = 200 * time.Millisecond
 	// overrunCost is the cost that is assumed while the long reads of a flow contradict its samples.
 	overrunCost = 10 * time.Second
+	// overrunFactor is by how much a read must exceed the samples of its flow to be an exception.
+	overrunFactor = 4
+	// Slow reads are a flood once floodReads of them run, or once as many callers of their flow have given up. It
+	// takes lossWeight successes to make up for one such caller.
+	floodReads  = 28
+	lossWeight  = 4
+	floodLosses = floodReads * lossWeight
 	// trialSamples is the number of samples that prove a flow expensive. One is not enough, because the first read
 	// may have had to build an index or to fill a cache.
 	trialSamples = 2
@@ -37,6 +44,7 @@ type flow struct {
 	waiters list.List // a *Turn for each waiting read, oldest first
 	holding int       // the number of reads that hold a slot
 	long    int       // the number of running reads that have lost their slot
+	losses  int       // rises when a caller gives up, and falls when a read succeeds
 	// width is the number of slots that the flow may hold. It is lowered only while many callers give up, and was last
 	// lowered at narrowedAt.
 	width      int
@@ -67,14 +75,29 @@ func (f *flow) measured() time.Duration {
 	return max(slices.Min(f.samples[:f.sampled]), time.Microsecond)
 }
 
-// estimate returns the class and the cost of the next read.
-func (f *flow) estimate(slots int) (classID, time.Duration) {
+// isFlood reports whether the slow reads of f are too many to count as exceptions, so that the node should finish
+// reads instead of starting more. long is the number of long reads of all flows.
+func (f *flow) isFlood(long int) bool {
+	if f.sampled == 0 {
+		long += f.waiters.Len() // Nothing suggests that the waiters are cheaper.
+	}
+	return long >= floodReads || f.losses >= floodLosses
+}
+
+// overrunTime returns the running time after which a read is an exception in its flow.
+func (f *flow) overrunTime() time.Duration { return overrunFactor * max(f.measured(), quickCost) }
+
+func (f *flow) noteLoss()    { f.losses = min(f.losses+lossWeight, 2*floodLosses) }
+func (f *flow) noteSuccess() { f.losses = max(f.losses-1, 0) }
+
+// estimate returns the class and the cost of the next read. For long, see isFlood.
+func (f *flow) estimate(slots, long int) (classID, time.Duration) {
 	cost := f.measured()
 	cheap := f.sampled > 0 && cost <= quickCost
 	proven := cheap || f.sampled >= trialSamples
 	suspect := f.long > 0 || f.holding > 0 && f.class.id == slow
 	switch {
-	case f.long >= slots, suspect && !proven:
+	case f.long >= slots && f.isFlood(long), suspect && !proven:
 		return slow, max(cost, overrunCost)
 	case !proven:
 		return trial, cost
@@ -110,8 +133,9 @@ func (f *flow) widen(t *Turn, now time.Time) {
 	}
 }
 
-// due returns the time on the clock of the class at which the flow has earned its next read.
-func (f *flow) due() time.Duration { return f.served + f.cost }
+// due returns the time on the clock of the class at which the flow has earned its next read. It ignores
+// overrunCost, which the cheap reads of the flow would have to earn too.
+func (f *flow) due() time.Duration { return f.served + f.measured() }
 
 func (f *flow) oldest() *Turn { return f.waiters.Front().Value.(*Turn) }
 func (f *flow) newest() *Turn { return f.waiters.Back().Value.(*Turn) }
