@@ -85,7 +85,7 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 func (m *meter) admit(r *request, rt *route) error {
 	var c cost
 	if rt != nil {
-		c = rt.cost
+		c = rt.costFor(m.token)
 	}
 	writes := c.writes || rt != nil && rt.writes()
 	// Wait for a concurrency slot before checking the rate limits. An earlier request is charged before it

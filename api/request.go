@@ -71,7 +71,7 @@ func (r *request) reset() {
 func (r *request) deadline() context.Context {
 	if r.ctx == nil {
 		parent := r.Context()
-		if r.write.Meter != nil && r.route.cost.pooled && r.route.writes() {
+		if r.write.Meter != nil && r.route.costFor(r.bearer.token).pooled && r.route.writes() {
 			// Keep waiting for the write even if the client disconnects. The write of a rate-limited token
 			// must hold its concurrency slot until its cost is known and has been charged.
 			parent = context.WithoutCancel(parent)

@@ -34,6 +34,16 @@ func (r *request) sqlGrant() sqlGrant {
 	return sqlGrant{token: token, callsOnly: !token.MayRead(access.SQL)}
 }
 
+// costFor returns the cost of rt for the bearer of a rate-limited token. SQL writes have a pool only if the bearer is
+// limited to calls. Other bearers can open transactions, whose statements must not wait behind writes that wait for them.
+func (rt *route) costFor(token *access.Token) cost {
+	c := rt.cost
+	if rt.grant.acceptsCalls && rt.writes() && !token.MayWrite(access.SQL) {
+		c.pooled, c.pool = true, access.Calls
+	}
+	return c
+}
+
 // checkUnrestricted returns an error if the request may contain only calls. what names the request's other content.
 func (g sqlGrant) checkUnrestricted(what string) error {
 	if !g.callsOnly {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +12,9 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 const callAddPen = `{"sql":"CALL add","params":{"item":"pen"}}`
@@ -262,4 +266,33 @@ func TestCalledStatementsCountAsBody(t *testing.T) {
 	call(40, access.Rate{}).want(t, 413, "payload_too_large")
 	call(20, access.Rate{Bytes: 2000}).contains(t, `"rows_affected":0`)
 	call(1, access.Rate{Bytes: 2000}).want(t, 429, "rate_limited")
+}
+
+// The time of a write is charged when it ends, so a bearer must not be able to queue many writes before that.
+func TestCallsOfOneBearerTakeTurns(t *testing.T) {
+	t.Parallel()
+	n := openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}})
+	f := newFixtureOn(t, n, func(c *Config) { c.APIKey, c.RequestTimeout = signingKey, 4*time.Second })
+	exec := func(body string, with headers) answer { return f.do("POST", "/v1/sql/exec", body, with) }
+	exec(`{"sql":"CREATE TABLE orders (owner, item)"}`, headers{"X-API-Key": signingKey}).contains(t, "rows_affected")
+	limited := func(c *access.Claims) { c.Rate.Requests = 1000 }
+	busy := customer(t, 7, limited)
+	request := httptest.NewRequestWithContext(t.Context(), "POST", "/v1/sql/exec", nil)
+	request.Header.Set("Authorization", busy["Authorization"])
+	sender, err := f.server.router.auth.identify(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		leave, err := f.server.router.limiter.Enter(t.Context(), sender.token, access.Calls)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer leave()
+	}
+	exec(callAddPen, busy).want(t, 429, "rate_limited")
+	f.do("POST", "/v1/sql/query", `{"sql":"CALL mine"}`, busy).contains(t, `"rows":[]`)
+	exec(callAddPen, customer(t, 8, limited)).contains(t, `"rows_affected":1`)
+	unrestricted := customer(t, 7, func(c *access.Claims) { c.Rate.Requests, c.Write = 1000, []string{"sql"} })
+	exec(callAddPen, unrestricted).contains(t, `"rows_affected":1`)
 }

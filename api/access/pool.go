@@ -33,6 +33,9 @@ const (
 	// UpdatesByID is the pool for updates whose filter names one document. They renew claims, so they must not
 	// wait behind bulk writes, which in turn may wait for their admission.
 	UpdatesByID
+	// Calls is the pool for the SQL writes of a bearer who may only call the statements of its token. They can wait
+	// for the SQL write lock, so they must not share a pool with other writes.
+	Calls
 
 	// QuickFilters, MediumFilters and SlowFilters are the pools for evaluating the filters of event
 	// streams. They are separate so that a quick filter never waits for a slow filter.
@@ -52,7 +55,7 @@ func (p Pool) size() int64 {
 	switch p {
 	case LargeBodies:
 		return 1
-	case BulkWrites, UpdatesByID:
+	case BulkWrites, UpdatesByID, Calls:
 		return 2
 	case Queries, Patches:
 		return 8
