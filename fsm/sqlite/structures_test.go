@@ -146,3 +146,31 @@ func TestOwnWorkLeavesTheSchemaAlone(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyShadowNamesAreLookedUp checks that a write to a table that is named after a virtual table does not list all
+// tables, and that the shadow tables of all modules are still recognized.
+func TestOnlyShadowNamesAreLookedUp(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	w.entry(1, `CREATE VIRTUAL TABLE search USING fts5(a); CREATE VIRTUAL TABLE boxes USING rtree(id, x, y);
+		CREATE VIRTUAL TABLE shapes USING geopoly(); CREATE TABLE search_log(a)`)
+	w.entry(2, "INSERT INTO search_log VALUES (1)")
+	if len(w.w.log.shadow) > 0 {
+		t.Errorf("the write has looked up %v", w.w.log.shadow)
+	}
+	shadows := 0
+	w.must(w.w.c.queryEach("PRAGMA table_list", func(row *sqlite3.Stmt) error {
+		name := row.ColumnText(1)
+		shadow, err := w.w.log.isShadow(name)
+		if shadow != (row.ColumnText(2) == "shadow") {
+			t.Errorf("isShadow(%s) is %t", name, shadow)
+		}
+		if shadow {
+			shadows++
+		}
+		return err
+	}))
+	if shadows != 11 {
+		t.Errorf("there are %d shadow tables, want 11", shadows)
+	}
+}

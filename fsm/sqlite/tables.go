@@ -77,6 +77,10 @@ func (l *changeLog) isShadow(name string) (shadow bool, err error) {
 	if cut < 0 {
 		return false, nil
 	}
+	// PRAGMA table_list compiles every view that has been reset, so it must not run for ordinary names.
+	if l.c.authorizer.rules.resetsViews && !isShadowSuffix(name[cut+1:]) {
+		return false, nil
+	}
 	if virtual, err := l.isVirtual(name[:cut]); !virtual {
 		return false, err
 	}
@@ -96,4 +100,14 @@ func (l *changeLog) isShadow(name string) (shadow bool, err error) {
 	}
 	l.shadow[name] = shadow
 	return shadow, nil
+}
+
+// isShadowSuffix reports whether any module ends the name of a shadow table with an underscore and suffix.
+func isShadowSuffix(suffix string) bool {
+	switch syntax.FoldName(suffix) {
+	case "config", "content", "data", "docsize", "idx", // FTS5
+		"node", "parent", "rowid": // R*Tree and Geopoly
+		return true
+	}
+	return false
 }
