@@ -46,8 +46,8 @@ func (im *importer) checkExtensions(ctx context.Context, f *sqliteFile) (err err
 	}
 	defer func() { err = errors.Join(err, trial.conn.Close()) }()
 	var problems []string
-	for _, obj := range objects {
-		lacks := lacking(trial.exec(obj.sql))
+	for _, obj := range groupByOwner(objects) {
+		lacks := lacking(trial.declare(obj))
 		// An object that the cluster has is not created, so it is enough that the rows can be read.
 		if lacks != "" && (findObject(kept, obj) == nil || !f.readable(ctx, obj.owner)) {
 			problems = append(problems, fmt.Sprintf("the %s %s cannot be imported (%s)", obj.kind, obj.name, lacks))
@@ -58,6 +58,29 @@ func (im *importer) checkExtensions(ctx context.Context, f *sqliteFile) (err err
 	}
 	return fmt.Errorf("%s; KissVDB cannot load SQLite extensions: change the schema in the program that wrote the file",
 		strings.Join(problems, "; "))
+}
+
+// groupByOwner returns the objects so that each table is directly followed by its indexes.
+func groupByOwner(objects []schemaObject) (grouped []schemaObject) {
+	owned := map[string][]schemaObject{}
+	for _, obj := range objects {
+		owner := foldName(obj.owner)
+		owned[owner] = append(owned[owner], obj)
+	}
+	for _, obj := range objects {
+		grouped = append(grouped, owned[foldName(obj.name)]...)
+	}
+	return grouped
+}
+
+// declare creates an object in a trial database, and keeps it only in the connection's memory. Each CREATE scans
+// sqlite_schema, so filling that table would take quadratic time. If a virtual table cannot be created, SQLite may
+// reload the schema and thus forget the earlier objects.
+func (f *sqliteFile) declare(obj schemaObject) error {
+	if err := f.exec(obj.sql); err != nil {
+		return err
+	}
+	return f.exec("PRAGMA writable_schema=ON; DELETE FROM sqlite_schema; PRAGMA writable_schema=OFF")
 }
 
 func (f *sqliteFile) readable(ctx context.Context, table string) bool {
@@ -97,11 +120,15 @@ func (im *importer) warnAboutSchema(ctx context.Context, before []schemaObject) 
 	defer func() { err = errors.Join(err, trial.conn.Close()) }()
 	for _, obj := range objects {
 		if obj.kind != "trigger" {
-			_ = trial.exec(obj.sql) // This fails for sqlite_sequence, which SQLite creates itself.
+			_ = trial.declare(obj) // This can fail for sqlite_sequence, which SQLite creates itself.
 		}
 	}
+	existed := map[schemaObject]bool{}
+	for _, obj := range before {
+		existed[obj] = true
+	}
 	for _, obj := range objects {
-		if slices.Contains(before, obj) {
+		if existed[obj] {
 			continue
 		}
 		if lacks := lacking(trial.use(ctx, obj)); lacks != "" {
@@ -132,7 +159,7 @@ func (f *sqliteFile) useTrigger(ctx context.Context, trigger schemaObject) error
 	if err := table.describe(ctx, f, ""); err != nil {
 		return err
 	}
-	if err := f.exec(trigger.sql); err != nil {
+	if err := f.declare(trigger); err != nil {
 		return err
 	}
 	name := sqlite3.QuoteIdentifier(table.name)
