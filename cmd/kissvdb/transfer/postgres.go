@@ -201,6 +201,9 @@ func (t *table) postgresDifference(r record) string {
 	if len(r.cells) != len(t.header.cells) {
 		return ""
 	}
+	if t.isNullRow(r) {
+		return fmt.Sprintf("line %d: a row without values is skipped, not read as NULL in every column", r.line)
+	}
 	for i, c := range r.cells {
 		name := t.header.cells[i].raw
 		declared := t.sql.column(name)
@@ -222,4 +225,14 @@ func (t *table) postgresDifference(r record) string {
 		return fmt.Sprintf("line %d, column %s: %s", r.line, name, what)
 	}
 	return ""
+}
+
+// isNullRow reports whether r is how PostgreSQL writes a row in which every value is NULL. With one column, that is an
+// empty line, which is common in lists and therefore counts only for an SQL table.
+func (t *table) isNullRow(r record) bool {
+	if t.null != "" || len(r.cells) == 1 && t.sql == nil {
+		return false
+	}
+	hasValue := func(c cell) bool { return c.quoted || c.raw != "" }
+	return !slices.ContainsFunc(r.cells, hasValue)
 }
