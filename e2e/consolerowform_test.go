@@ -68,6 +68,7 @@ func (p console) exactValues() {
 	p.openTable("odd")
 	p.openRow(1)
 	p.wait(".field [aria-label=twice]:read-only", "")
+	p.expect("[...document.querySelectorAll('.field [wrap=off]')].map(field => field.ariaLabel).join()", "long")
 	for _, edit := range []struct{ column, shown, typed string }{
 		{"big", "-9223372036854775808", "9223372036854775807"},
 		{"whole", "1.0", "2.0"},

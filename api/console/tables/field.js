@@ -21,6 +21,8 @@ const KINDS = {
 
 /** A longer value is shown only on request, because laying it out can take seconds. */
 const MAX_SHOWN = 50_000;
+/** A long value is not wrapped if it has a longer word, because browsers are very slow to break such words. */
+const MAX_WRAPPED_WORD = 10_000;
 
 /** Returns the kind of value that the declared type of a column suggests.
  *  @type {(column: Column) => Kind} */
@@ -70,9 +72,10 @@ export class Field {
       ...Object.entries(KINDS).filter(([kind]) => offered.has(kind))
         .map(([kind, label]) => h('option', { value: kind, selected: kind === value.kind }, label)));
     const hidden = value.text.length > MAX_SHOWN;
+    const unbroken = hidden && value.text.split(/\s/).some(word => word.length > MAX_WRAPPED_WORD);
     this.#text = h('textarea', {
       'aria-label': name, value: value.text, hidden, dir: 'auto', spellcheck: 'false', autocapitalize: 'off',
-      oninput: () => this.#typed(),
+      wrap: unbroken ? 'off' : 'soft', oninput: () => this.#typed(),
     });
     this.element = h('div', { class: 'field' },
       h('div', {}, h('bdi', {}, name), h('small', {}, columnFacts(column)), ...links, this.#kind), this.#text,
