@@ -22,6 +22,7 @@ func TestConsoleFilters(t *testing.T) {
 	p.facetsThroughArrays()
 	p.conditionsThroughArrays()
 	p.typedValues()
+	p.largeConditions()
 	p.check(c.nodes)
 }
 
@@ -233,5 +234,32 @@ func (p console) typedValues() {
 		p.open("documents?collection=novels&" + search.params)
 		p.expect(names, search.want)
 		p.wait(".count", "Matches: "+search.count)
+	}
+}
+
+// largeConditions checks the conditions that fit in a filter only if each value has one reading.
+func (p console) largeConditions() {
+	p.t.Helper()
+	var numbers []string
+	for i := range 300 {
+		numbers = append(numbers, fmt.Sprint(i))
+	}
+	words := strings.Join(numbers[:65], " ")
+	p.putDocuments("large",
+		strings.Repeat(`{"d":[`, 9)+"1"+strings.Repeat("]}", 9), `{"n":299}`, `{"lines":["`+words+`"]}`, `{"n":"7"}`)
+	p.open("documents?collection=large")
+	p.click("Add a condition")
+	for _, condition := range []struct{ field, operator, value, want, note string }{
+		{"d.d.d.d.d.d.d.d.d", "$eq", "1", "0", "true"},
+		{"n", "$in", strings.Join(numbers, ","), "1", "true"},
+		{"d.d.d.d.d.d.d.d.d", "$contains", "1", "0", "true"},
+		{"lines", "$contains", words, "2", "true"},
+		{"n", "$in", strings.Join(numbers[:255], ","), "3", "false"},
+	} {
+		p.eval(fmt.Sprintf("document.querySelector('.conditions input').value = %q", condition.field))
+		p.eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
+		p.change(".conditions input:nth-of-type(2)", condition.value)
+		p.expect(names, condition.want)
+		p.expect("String(document.querySelector('.filter .news').checkVisibility())", condition.note)
 	}
 }

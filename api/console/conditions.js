@@ -8,6 +8,10 @@ import { t } from './i18n.js';
 /** The maximum number of segments in a path. Each segment doubles the number of conditions, and a filter may have at
  *  most 1,024. */
 const MAX_NAMES = 9;
+/** The API's limits on the conditions of a filter, and on the different words of a text. */
+const MAX_CONDITIONS = 1024;
+const MAX_WORDS = 64;
+const WORD = /[\p{L}\p{M}\p{N}]+\*?/gu;
 
 /**
  * Parses the text of a filter. It returns undefined if the text has no condition, and throws if it is not an object.
@@ -72,6 +76,28 @@ export function containing(path, values) {
 
 /** @type {(filters: Filter[]) => Filter} */
 export const anyOf = filters => (filters.length > 1 ? { $or: filters } : filters[0]);
+
+/** Returns whether a filter is within the limits of the API.
+ *  @type {(filter: Filter | undefined) => boolean} */
+export const fits = filter => size(filter) <= MAX_CONDITIONS;
+
+/** Counts the conditions of a filter as the API does. A text with too many words counts as infinitely many.
+ *  @type {(filter: any) => number} */
+function size(filter) {
+  if (!isObject(filter) && !Array.isArray(filter)) return 1;
+  return Object.entries(filter).reduce((sum, [name, operand]) => sum + memberSize(name, operand), 0);
+}
+
+/** @type {(name: string, operand: any) => number} */
+function memberSize(name, operand) {
+  switch (name) {
+    case '$eq': case '$contains': return 1;
+    case '$in': case '$nin': return 1 + [operand].flat().length;
+    case '$elemMatch': return 1 + size(operand);
+    case '$text': return new Set(`${operand}`.toLowerCase().match(WORD)).size > MAX_WORDS ? Infinity : 1;
+    default: return size(operand);
+  }
+}
 
 /** @param {string} path */
 function split(path) {

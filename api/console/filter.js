@@ -1,4 +1,4 @@
-import { allOf, anyOf, comparison, containing, parseFilter } from './conditions.js';
+import { allOf, anyOf, comparison, containing, fits, parseFilter } from './conditions.js';
 import { h, input, show } from './dom.js';
 import { parse } from './json.js';
 import { t } from './i18n.js';
@@ -18,31 +18,31 @@ function operand(text) {
   }
 }
 
-/** Returns the values that a text can mean. Without quotes, 7 is both a number and a string.
- *  @type {(text: string) => any[]} */
-function readings(text) {
+/** Returns the values that a text can mean. Without quotes, 7 is both a number and a string, unless `narrow` is set.
+ *  @type {(text: string, narrow: boolean) => any[]} */
+function readings(text, narrow) {
   const value = operand(text);
-  return typeof value === 'string' ? [value] : [value, text];
+  return narrow || typeof value === 'string' ? [value] : [value, text];
 }
 
 /** Returns the values of a JSON array, or the readings of the items between commas.
- *  @type {(text: string) => any[]} */
-function alternatives(text) {
+ *  @type {(text: string, narrow: boolean) => any[]} */
+function alternatives(text, narrow) {
   const value = operand(text);
   if (Array.isArray(value)) return value;
-  return value === text ? text.split(',').flatMap(item => readings(item.trim())) : readings(text);
+  return value === text ? text.split(',').flatMap(item => readings(item.trim(), narrow)) : readings(text, narrow);
 }
 
-/** @type {(field: string, operator: string, text: string) => import('./conditions.js').Filter} */
-function condition(field, operator, text) {
+/** @type {(field: string, operator: string, text: string, narrow: boolean) => import('./conditions.js').Filter} */
+function condition(field, operator, text, narrow) {
   const possible = (/** @type {any[]} */ values) =>
     values.filter(value => field !== '$id' || typeof value === 'string');
-  const values = possible(readings(text));
+  const values = possible(readings(text, narrow));
   switch (operator) {
     case '$eq': return anyOf(values.map(value => comparison(field, operator, value)));
-    case '$ne': return { $not: condition(field, '$eq', text) };
-    case '$in': return comparison(field, operator, possible(alternatives(text)));
-    case '$contains': return containing(field, values);
+    case '$ne': return { $not: condition(field, '$eq', text, narrow) };
+    case '$in': return comparison(field, operator, possible(alternatives(text, narrow)));
+    case '$contains': return narrow ? comparison(field, operator, values[0]) : containing(field, values);
     case '$exists': return comparison(field, operator, text ? operand(text) : true);
     case '$text': return comparison(field, operator, text);
     default: return comparison(field, operator, values[0]);
@@ -52,11 +52,12 @@ function condition(field, operator, text) {
 /**
  * Returns the filter for a row of the form, or undefined if the row is blank.
  * @param {Element} row
+ * @param {boolean} narrow whether each value has only one reading, which makes the filter smaller
  */
-function rowFilter(row) {
+function rowFilter(row, narrow) {
   const [field, operator, text] = [...row.querySelectorAll('input, select')]
     .map((/** @type {any} */ control) => control.value);
-  if (field) return condition(field, operator, text);
+  if (field) return condition(field, operator, text, narrow && field !== '$id');
   if (!text) return undefined;
   if (operator !== '$text') throw new Error(t('A condition has no field.'));
   return { $text: text };
@@ -77,7 +78,15 @@ export function filterForm(written, changed) {
       show(rows);
       changed(written);
     } });
-  const current = () => allOf([parseFilter(written), ...[...rows.children].map(rowFilter)]);
+  const narrowed = h('p', { class: 'news', role: 'status', hidden: true },
+    t('This filter is large, so numbers match only numbers, and “contains” looks only in arrays.'));
+  const combine = (/** @type {boolean} */ narrow) =>
+    allOf([parseFilter(written), ...[...rows.children].map(row => rowFilter(row, narrow))]);
+  const current = () => {
+    const narrow = !fits(combine(false)) && fits(combine(true));
+    narrowed.hidden = !narrow;
+    return combine(narrow);
+  };
   const build = () => {
     try {
       json.value = JSON.stringify(current()) ?? '';
@@ -99,6 +108,6 @@ export function filterForm(written, changed) {
     row.querySelector('input')?.focus();
   };
   const form = h('form', { class: 'filter', onsubmit: (/** @type {Event} */ event) => event.preventDefault() });
-  show(form, rows, h('button', { type: 'button', onclick: add }, t('Add a condition')), json);
+  show(form, rows, h('button', { type: 'button', onclick: add }, t('Add a condition')), json, narrowed);
   return { form, current };
 }
