@@ -363,6 +363,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		Store: store, Replica: replica, Members: members, Disk: b.disk, Memory: b.memory, Logger: log,
 		Rebuilder: b.rebuilder, OnMeasured: n.bounds.observe, WaitingBytes: n.waitingBytes, InMemory: cfg.Dir == "",
 		StartOver: func(ctx context.Context) error { return n.Integrity.RebuildForSpace(ctx) },
+		BackingUp: func() bool { return n.Backups.NeedsLeadership() },
 	})
 	n.Integrity = integrity.NewMonitor(integrity.Config{
 		Store: store, Replica: replica, Members: members, Rebuilder: b.rebuilder, Logger: log,

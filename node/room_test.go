@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/node/archive"
 )
 
 // roomNode is a member whose free disk space the test sets.
@@ -26,7 +30,7 @@ type roomNode struct {
 }
 
 // openRoomCluster starts three members with the table t.
-func openRoomCluster(t *testing.T) (leader *roomNode, followers []*roomNode) {
+func openRoomCluster(t *testing.T, options ...func(*Config)) (leader *roomNode, followers []*roomNode) {
 	var peers []Peer
 	for i, address := range ports.Addresses(t, 3) {
 		peers = append(peers, Peer{ID: fmt.Sprint("n", i), Address: address})
@@ -37,6 +41,9 @@ func openRoomCluster(t *testing.T) (leader *roomNode, followers []*roomNode) {
 			Events: event.Config{SegmentBytes: 1 << 20, Retention: 4, Ring: 64, BufferSize: 64},
 		}
 		cfg.SQL.Open = true
+		for _, option := range options {
+			option(&cfg)
+		}
 		n := &roomNode{}
 		n.free.Store(1 << 40)
 		opened, err := OpenWithHooks(cfg, Hooks{FreeSpace: func(string) (uint64, error) {
@@ -137,6 +144,50 @@ func TestLeaderThatDelaysWritesHandsOver(t *testing.T) {
 		leader = others[next]
 		others = slices.Delete(others, next, next+1)
 	}
+}
+
+// lockedTarget returns a target in which full backups wait until unlock is called, as they do while it is being pruned.
+func lockedTarget(t *testing.T) (target archive.Target, unlock func()) {
+	target.Name = t.TempDir()
+	repository, err := archive.Create(t.Context(), target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	repository.Close()
+	marker, err := os.Open(filepath.Join(target.Name, "KISSVDB-BACKUPS"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	unlock = func() { marker.Close() }
+	t.Cleanup(unlock)
+	if err := syscall.Flock(int(marker.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
+	return target, unlock
+}
+
+// TestDelayedWritesCancelNoFullBackup checks that a leader whose disk delays writes hands over only after its full
+// backup.
+func TestDelayedWritesCancelNoFullBackup(t *testing.T) {
+	t.Parallel()
+	target, unlock := lockedTarget(t)
+	leader, _ := openRoomCluster(t, func(cfg *Config) {
+		cfg.Backup.To, cfg.Backup.Interval = target, time.Hour
+	})
+	testenv.Eventually(t, "a full backup begins", leader.Backups.NeedsLeadership)
+	defer leader.fillDuringBackup(t)()
+	leader.free.Store(200 << 20)
+	testenv.Eventually(t, "the disk is measured", leader.Reserves.DiskIsTight)
+	for range 2 { // Each write is delayed for as long as the leader takes to reconsider a handover.
+		if err := leader.exec(t, "INSERT INTO t VALUES (1)"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !leader.Members.Leads() {
+		t.Fatal("the leader has abandoned its full backup")
+	}
+	unlock()
+	testenv.Eventually(t, "the handover", func() bool { return !leader.Members.Leads() })
 }
 
 // TestVacatedNodeReopens gives an entry to a follower that has made room for a snapshot, as a new leader with a longer

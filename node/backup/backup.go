@@ -87,6 +87,9 @@ func (s *Service) Progress() *Progress {
 	return s.continuous.progress.Load()
 }
 
+// NeedsLeadership reports whether this node is saving a full backup that a change of the leader would cancel.
+func (s *Service) NeedsLeadership() bool { return s.continuous != nil && s.continuous.saving.Load() }
+
 // Checks returns the health checks of the continuous backup, if it is enabled.
 func (s *Service) Checks() []host.Check {
 	if s.continuous == nil {

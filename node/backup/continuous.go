@@ -35,6 +35,7 @@ type continuous struct {
 	src      *Source
 	log      *slog.Logger
 	progress tracker
+	saving   atomic.Bool // whether a writer is saving a full backup
 	// unshared holds a warning if this node cannot confirm that it has the same target as the leader. It is
 	// nil if the target is shared or has not been checked.
 	unshared atomic.Pointer[string]
@@ -156,7 +157,7 @@ func (c *continuous) openWriter(ctx context.Context) (*writer, error) {
 		return nil, err
 	}
 	return &writer{
-		cfg: c.cfg, src: c.src, log: c.log, progress: &c.progress,
+		cfg: c.cfg, src: c.src, log: c.log, progress: &c.progress, saving: &c.saving,
 		cluster: c.src.Status().Cluster, repository: repository,
 	}, nil
 }

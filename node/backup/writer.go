@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -37,6 +38,7 @@ type writer struct {
 	src      *Source
 	log      *slog.Logger
 	progress *tracker
+	saving   *atomic.Bool
 
 	cluster    string
 	repository *archive.Repository
@@ -305,11 +307,13 @@ func (w *writer) pollFull() {
 func (w *writer) startFull(ctx context.Context, origin *replication.Origin) *fullBackup {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &fullBackup{cancel: cancel, started: make(chan uint64, 2), done: make(chan error, 1)}
+	w.saving.Store(true)
 	go func() {
 		if origin != nil {
 			w.saveOrigin(ctx, origin)
 		}
 		err := w.src.save(ctx, w.repository, func(index uint64) { f.started <- index })
+		w.saving.Store(false)
 		if err == nil {
 			w.prune(ctx)
 		}

@@ -38,13 +38,16 @@ func (r *Reserves) DiskIsTight() bool {
 
 // leaveShortDisk hands the leadership over if this node's disk refuses writes, or delays writes that would not have to
 // wait under another leader. It is called once per Interval.
+//
+// A delay is no reason to cancel a full backup. The backup itself holds disk space, so each successor could run short
+// in the same way, and none would finish it.
 func (r *Reserves) leaveShortDisk(ctx context.Context) {
 	state, members := r.cfg.Disk.State(), r.cfg.Members
 	switch lasting := r.history.observe(state); {
 	case !members.Leads():
 	case state == space.Low:
 		members.HandOver(ctx, "low disk")
-	case lasting:
+	case lasting && !r.cfg.BackingUp():
 		if among := relievers(cluster.VotersOf(members.Poll(ctx))); len(among) > 0 {
 			members.HandOverAmong(ctx, among, "low disk")
 		}

@@ -125,6 +125,8 @@ type Config struct {
 
 	// StartOver makes the node give up its vote and its data, and copy the data of the other members.
 	StartOver func(context.Context) error
+	// BackingUp reports whether a handover would cancel a full backup.
+	BackingUp func() bool
 	// WaitingBytes returns the memory of the requests that wait for their admission.
 	WaitingBytes func() uint64
 	// OnMeasured is called after each measurement. Its argument is nil unless this node has polled the
