@@ -225,8 +225,7 @@ export const spanish = {
   'The filter is not valid JSON: {reason}': 'El filtro no es JSON válido: {reason}',
   'The filter must be a JSON object.': 'El filtro debe ser un objeto JSON.',
   'A condition has no field.': 'Una condición no tiene campo.',
-  'This filter is large, so numbers match only numbers, and “contains” looks only in arrays.':
-    'Este filtro es grande, así que los números solo coinciden con números y «contiene» solo busca en listas.',
+  'This filter is large, so numbers match only numbers, and “contains” looks only in arrays.': 'Este filtro es grande, así que los números solo coinciden con números y «contiene» solo busca en listas.',
   '{path} has more than {count} levels. Write its filter in JSON.': '{path} tiene más de {count} niveles. Escriba su filtro en JSON.',
   'Search': 'Buscar',
   'The index found {found} of the {all} best': 'El índice encontró {found} de los {all} mejores',
