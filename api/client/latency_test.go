@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -69,6 +70,9 @@ func (r *regions) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 	case "/v1/cluster":
 		fmt.Fprint(w, `{"cluster":"c","leader":"n3","members":[{"id":"n2","url":"http://n2"},{"id":"n3","url":"http://n3"}]}`)
+	case livePath:
+		r.calls[node]++
+		fmt.Fprint(w, strings.Repeat("event: result\n"+`data: {"offset":1,"results":[{"rows":[]}]}`+"\n\n", 2))
 	case "/v1/cluster/leader":
 		r.unready = node
 		fallthrough
@@ -132,6 +136,18 @@ func TestReadsStayOnTheOnlyEndpointWhileItIsNear(t *testing.T) {
 			r.count(1, r.get)
 		}
 		r.want(100, r.get, map[string]int{"n2": 50, "n3": 50})
+	}, "http://n1")
+}
+
+func TestSlowLiveLoopStaysOnItsNode(t *testing.T) {
+	inRegionsAt(t, func(r *regions) {
+		next, stop := iter.Pull2(r.c.LiveQuery(r.t.Context(), "SELECT 1"))
+		defer stop()
+		r.want(12, func() error {
+			sleep(r.t.Context(), 2*maxLiveLag)
+			_, err, _ := next()
+			return err
+		}, map[string]int{"n1": 12})
 	}, "http://n1")
 }
 

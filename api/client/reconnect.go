@@ -38,6 +38,9 @@ func (s *subscription) run(ctx context.Context) (err error) {
 		case errors.Is(err, errStopped), errors.Is(err, errFrame):
 			return err
 		case errors.Is(err, errReopen):
+			if live {
+				s.attempts = 0 // Nothing has failed, so keep preferring near nodes.
+			}
 			continue
 		case leftStale(err):
 			s.avoidStale(ctx, e)

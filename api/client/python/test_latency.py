@@ -7,6 +7,7 @@ from unittest.mock import Mock, patch
 
 from kissvdb.call import Options, Session
 from kissvdb.core import Core, DeadlineExceeded, Watchdog
+from kissvdb.live import MAX_LAG, live
 from kissvdb.nodes import Destination
 from kissvdb.sql import Statements
 from kissvdb.transport import BlockingNet, run
@@ -55,8 +56,11 @@ class LatencyTest(unittest.TestCase):
         async def read():
             return json.dumps(body).encode()
 
+        async def parts():
+            yield b'event: result\ndata: {"offset":1,"results":[{"rows":[],"columns":[]}]}\n\n' * 2
+
         headers = {"kiss-node": e.host, "kiss-cluster": "c"}
-        return Mock(status=status, headers=headers, read=read, resent=False)
+        return Mock(status=status, headers=headers, read=read, parts=parts, resent=False)
 
     def count(self, times, call=None):
         """Repeat a call, by default a read, and return the number of requests by node."""
@@ -79,6 +83,16 @@ class LatencyTest(unittest.TestCase):
         self.connect("http://n1")
         self.assertEqual(self.count(100), {"n1": 100})
         self.test_reads_follow_latency()
+
+    def test_slow_live_loop_stays_on_its_node(self):
+        async def iterate():
+            self.now += 2 * MAX_LAG
+            await results.__anext__()
+
+        self.connect("http://n1")
+        with patch("kissvdb.live.time", Mock(monotonic=lambda: self.now)):
+            results = live(self.core, Options(Session(), 60, ""), "SELECT 1", ())
+            self.assertEqual(self.count(12, iterate), {"n1": 12})
 
     def test_reads_follow_latency(self):
         self.latency.update(n1=DISTANT, n3=NEARBY)

@@ -74,6 +74,11 @@ class StreamCall(Call):
         self._connected, self._stale = True, is_stale(response.headers)
         self.deadline, self._candidates, self._unsupported_since = FOREVER, None, FOREVER
 
+    def reopen(self) -> None:
+        """Prepare the next attempt after the client itself has ended a connection."""
+        if self.request.path == LIVE_PATH:
+            self.attempts = 0  # Nothing has failed, so keep preferring near nodes.
+
     async def recover(
         self, e: Endpoint, healthy: bool, error: Union[Error, OSError], advanced: bool
     ) -> None:

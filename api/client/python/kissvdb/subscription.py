@@ -108,7 +108,7 @@ async def subscribe(
                 core.release(response.connection)
             raise ConnectionError("the stream has ended")
         except (Reopen, DeadlineExceeded):
-            continue
+            call.reopen()
         except (Error, OSError) as error:
             if core.closed or stop.requested:
                 return
