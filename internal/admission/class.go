@@ -36,12 +36,18 @@ type class struct {
 	excused  time.Time     // waiters that arrived up to this time are not refused because others give up
 }
 
+// slowedKinds is how many cheap kinds can turn expensive during a flood without delaying the other cheap kinds. Each of
+// them may start a read in every slot before it leaves the quick class. The number is limited because a long read keeps
+// its memory and its SQL connection.
+const slowedKinds = 8
+
 // newClasses returns the classes. The cheaper classes allow more long reads, so that the long reads of the
 // expensive classes cannot make cheap reads keep their slots.
 func newClasses(slots int) [classCount]class {
+	const trialLong = 46
 	return [...]class{
-		{id: quick, holdTime: 50 * time.Millisecond, maxLong: 52, flowSlots: slots},
-		{id: trial, holdTime: quickCost, maxLong: 46, flowSlots: 1},
+		{id: quick, holdTime: 50 * time.Millisecond, maxLong: trialLong + slowedKinds*slots, flowSlots: slots},
+		{id: trial, holdTime: quickCost, maxLong: trialLong, flowSlots: 1},
 		{id: medium, holdTime: time.Second, maxLong: 44, flowSlots: slots},
 		{id: slow, holdTime: 2 * time.Second, maxLong: 44, flowSlots: slots},
 	}

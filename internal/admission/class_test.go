@@ -139,6 +139,28 @@ func TestCheapKindTurnsExpensive(t *testing.T) {
 	})
 }
 
+// A dropped index can make many cheap kinds expensive. Each of them fills all slots before the node can notice.
+func TestCheapKindsTurnExpensiveBesideAFlood(t *testing.T) {
+	for _, slots := range []int{2, 3, 16} {
+		onMachine(t, int64(slots), func(t *testing.T, m *machine) {
+			const kinds = 8
+			m.Cores = NewCores("a test", slots)
+			for i := range Kind(kinds + 1) {
+				m.read(bystander+i, ms, forever)
+			}
+			m.flood(100, 100, forever, forever)
+			time.Sleep(5 * time.Second)
+			for i := range Kind(kinds) {
+				for range 30 {
+					m.Go(func() { m.read(bystander+1+i, forever, forever) })
+				}
+				time.Sleep(time.Second)
+			}
+			m.expectFast(t, bystander, ms)
+		})
+	}
+}
+
 func TestExpensiveKindsDisplaceNoCheapKind(t *testing.T) {
 	onMachine(t, 2, func(t *testing.T, m *machine) {
 		m.read(bystander, ms, forever)
