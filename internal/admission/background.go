@@ -141,11 +141,6 @@ func (j *Job) Overrun() {
 			}
 		}
 	}
-	// The jobs that remain in its line must not pay for j. Nor must the suspects, who could otherwise fall behind
-	// without limit although none of them runs.
-	if j.line != &j.tier.lines[suspectLine] {
-		j.line = new(line)
-	}
 }
 
 // End frees the slot of j, which has used the given running time.

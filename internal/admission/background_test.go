@@ -143,3 +143,24 @@ func TestSuspectsDoNotPayForEarlierOverruns(t *testing.T) {
 		}
 	})
 }
+
+func TestOverrunsDoNotBlockOtherLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBackground(2)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		for kind := range Kind(200) {
+			wg.Go(func() {
+				job, _ := b.Enter(t.Context(), kind+1, 0)
+				time.Sleep(job.Limit())
+				job.Overrun()
+				job.End(job.Limit())
+			})
+		}
+		const cost = 5 * time.Millisecond
+		uses := loadBackground(t, b, 5*time.Second, map[time.Duration]int{cost: 1})
+		if wait := uses[cost].longestWait; wait > fastEnough {
+			t.Errorf("a job of another line has waited for %v", wait)
+		}
+	})
+}
