@@ -13,6 +13,16 @@ import (
 // newSQLVolumeCluster starts nodes with large disks, whose SQL databases are on volumes of the given sizes in MiB.
 // The first node leads.
 func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
+	c := configureSQLVolumes(t, sizes...)
+	c.start()
+	if first := c.nodes[0]; c.Leader() != first {
+		first.command("cluster", "lead", first.ID, "--endpoints", first.URL)
+	}
+	return c
+}
+
+// configureSQLVolumes is like newSQLVolumeCluster, but does not start the nodes.
+func configureSQLVolumes(t *testing.T, sizes ...uint64) *diskCluster {
 	c := newTmpfsCluster(t, len(sizes), 4096)
 	for i, p := range c.nodes {
 		dir := sqlVolumeOf(p)
@@ -24,10 +34,6 @@ func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
 		}
 		t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
 		p.environ = []string{"SQLITE_DB_PATH=" + filepath.Join(dir, "sql.db"), "RAFT_LOG_MAX_BYTES=16777216"}
-	}
-	c.start()
-	if first := c.nodes[0]; c.Leader() != first {
-		first.command("cluster", "lead", first.ID, "--endpoints", first.URL)
 	}
 	return c
 }
@@ -211,14 +217,21 @@ func TestDiskOfSQLIsShared(t *testing.T) {
 
 // TestDiskOfSQLRollsBack checks that release 0.6.0 frees the copy that it does not use. It also needs -release.
 func TestDiskOfSQLRollsBack(t *testing.T) {
-	c, rows := newSQLVolumeCluster(t, 128), bulkRows("rows")
+	c, rows := configureSQLVolumes(t, 128, 128, 128), bulkRows("rows")
 	p, before := c.nodes[0], buildCommit(t, "fb9f638")
+	c.nodes[2].args[0] = before.program() // A node can be rolled back only while a member runs the old version.
+	c.start()
 	for i, next := range []tree{before, {bin: buildDir()}, before} {
 		c.load(rows, 8*(i+1))
-		c.checkBackup()
+		c.awaitEqual()
+		p.command("backup", "verify", c.backUp(p, nil))
 		c.replace(p, next)
 		if _, err := os.Stat(sqlCopyOf(p)); (err == nil) == (next == before) {
 			t.Errorf("the copy after change %d of the version: %v", i+1, err)
 		}
+	}
+	c.awaitEqual()
+	if c.gauges[p].rebuilt.Load() {
+		t.Error("the node has discarded its directory")
 	}
 }
