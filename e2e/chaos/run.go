@@ -117,10 +117,10 @@ func (r *run) execute(p plan) (*report, error) {
 		r.fail(r.drainQueue(r.nextID()))
 	}
 	var stream string
-	if r.cluster.exited() == nil {
+	if err = r.cluster.exited(); err == nil {
 		stream, err = r.compare()
-		r.fail(err)
 	}
+	r.fail(err)
 	if !r.failed() {
 		for _, reader := range readers {
 			r.fail(reader.check(r.cluster.epochs, stream))
