@@ -45,11 +45,20 @@ type gates struct {
 	sql, writes *writeGate
 }
 
-// readSlots leaves one of the scheduler's processors to the log and to cheap requests.
-func readSlots() int { return max(resources.Processors()-1, 2) }
+// memoryPerReadSlot is the memory that a node needs for each slot. A slot runs a read in each of four classes, and an
+// SQL query takes about 2.5 MiB outside of the heap.
+const memoryPerReadSlot = 32 << 20
+
+// readSlots leaves one of the scheduler's processors to the log and to cheap requests. A small container on a large
+// machine gets only the slots that fit into its memory.
+func readSlots() int {
+	wanted := int64(resources.Processors() - 1)
+	affordable := resources.HeapLimit() / memoryPerReadSlot
+	return max(int(min(wanted, affordable)), 2)
+}
 
 // SQLReaders returns the number of read connections with which a cheap SQL query never waits for the connections of
-// expensive queries, streams and live queries.
+// expensive queries, streams and live queries. With fewer connections, slow queries also delay the validation of writes.
 func SQLReaders() int {
 	return admission.MaxRunning(readSlots()) + sqlite.MaxStreams + admission.MaxJobs(resources.Cores())
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -302,5 +304,16 @@ func TestWaitingForAClientHoldsNoSlot(t *testing.T) {
 	}})
 	if err != nil || flushes != 3 {
 		t.Errorf("the stream has flushed %d of 3 rows, and ended with %v", flushes, err)
+	}
+}
+
+func TestReadSlotsFitIntoTheMemory(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(64))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for memory, want := range map[int64]int{32 << 20: 2, 256 << 20: 8, 512 << 20: 16, 8 << 30: 63} {
+		debug.SetMemoryLimit(memory)
+		if got := readSlots(); got != want {
+			t.Errorf("a node with %d MiB has %d slots, want %d", memory>>20, got, want)
+		}
 	}
 }

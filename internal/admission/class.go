@@ -3,6 +3,8 @@ package admission
 import (
 	"slices"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/resources"
 )
 
 // classID names a class by the cost of its flows.
@@ -36,17 +38,28 @@ type class struct {
 	excused  time.Time     // waiters that arrived up to this time are not refused because others give up
 }
 
-// slowedKinds is how many cheap kinds can turn expensive during a flood without delaying the other cheap kinds. Each of
-// them may start a read in every slot before it leaves the quick class. The number is limited because a long read keeps
-// its memory and its SQL connection.
-const slowedKinds = 8
+const (
+	// slowedKinds is how many cheap kinds can turn expensive during a flood without delaying the other cheap kinds.
+	slowedKinds = 4
+	// A long read keeps its memory, so a node has room for only one read of such kinds for each memoryPerSlowedRead
+	// of its memory limit, but for at least minSlowedReads.
+	memoryPerSlowedRead = 64 << 20
+	minSlowedReads      = 6
+)
+
+// slowedReads returns the number of long reads that are reserved for cheap kinds that have turned expensive.
+func slowedReads(slots int) int {
+	wanted := slowedKinds * 2 * int64(slots) // A kind may fill every slot twice before it leaves the quick class.
+	affordable := max(resources.HeapLimit()/memoryPerSlowedRead, minSlowedReads)
+	return int(min(wanted, affordable))
+}
 
 // newClasses returns the classes. The cheaper classes allow more long reads, so that the long reads of the
 // expensive classes cannot make cheap reads keep their slots.
 func newClasses(slots int) [classCount]class {
 	const trialLong = 46
 	return [...]class{
-		{id: quick, holdTime: 50 * time.Millisecond, maxLong: trialLong + slowedKinds*slots, flowSlots: slots},
+		{id: quick, holdTime: 50 * time.Millisecond, maxLong: trialLong + slowedReads(slots), flowSlots: slots},
 		{id: trial, holdTime: quickCost, maxLong: trialLong, flowSlots: 1},
 		{id: medium, holdTime: time.Second, maxLong: 44, flowSlots: slots},
 		{id: slow, holdTime: 2 * time.Second, maxLong: 44, flowSlots: slots},

@@ -139,26 +139,48 @@ func TestCheapKindTurnsExpensive(t *testing.T) {
 	})
 }
 
-// A dropped index can make many cheap kinds expensive. Each of them fills all slots before the node can notice.
+// slowDown starts a flood, and then makes cheap kinds expensive, as a dropped index does. The callers of each kind
+// arrive at the given interval. The kind bystander stays cheap.
+func (m *machine) slowDown(kinds Kind, interval time.Duration) {
+	for i := range kinds + 1 {
+		m.read(bystander+i, ms, forever)
+	}
+	m.flood(100, 100, forever, forever)
+	time.Sleep(5 * time.Second)
+	for i := range kinds {
+		for range 30 {
+			m.Go(func() { m.read(bystander+1+i, forever, forever) })
+			time.Sleep(interval)
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+// Callers that arrive together fill the slots only once, so there is room for twice as many kinds.
 func TestCheapKindsTurnExpensiveBesideAFlood(t *testing.T) {
 	for _, slots := range []int{2, 3, 16} {
-		onMachine(t, int64(slots), func(t *testing.T, m *machine) {
-			const kinds = 8
-			m.Cores = NewCores("a test", slots)
-			for i := range Kind(kinds + 1) {
-				m.read(bystander+i, ms, forever)
-			}
-			m.flood(100, 100, forever, forever)
-			time.Sleep(5 * time.Second)
-			for i := range Kind(kinds) {
-				for range 30 {
-					m.Go(func() { m.read(bystander+1+i, forever, forever) })
-				}
-				time.Sleep(time.Second)
-			}
-			m.expectFast(t, bystander, ms)
-		})
+		for interval, kinds := range map[time.Duration]Kind{0: 8, ms: 4} {
+			onMachine(t, int64(slots), func(t *testing.T, m *machine) {
+				m.Cores = NewCores("a test", slots)
+				m.slowDown(kinds, interval)
+				m.expectFast(t, bystander, ms)
+			})
+		}
 	}
+}
+
+func TestSlowedReadsFitIntoASmallNode(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	const slots, want = 16, 54
+	onMachine(t, slots, func(t *testing.T, m *machine) {
+		m.Cores = NewCores("a test", slots)
+		m.slowDown(8, ms)
+		m.Cores.mu.Lock()
+		defer m.Cores.mu.Unlock()
+		if m.long != want {
+			t.Errorf("%d reads run without a slot, want %d", m.long, want)
+		}
+	})
 }
 
 func TestExpensiveKindsDisplaceNoCheapKind(t *testing.T) {
