@@ -41,10 +41,10 @@ type class struct {
 const (
 	// slowedKinds is how many cheap kinds can turn expensive during a flood without delaying the other cheap kinds.
 	slowedKinds = 4
-	// A long read keeps its memory, so a node has room for only one read of such kinds for each memoryPerSlowedRead
-	// of its memory limit, but for at least minSlowedReads.
+	// memoryPerSlowedRead is the memory that a node needs for each long read of those kinds.
 	memoryPerSlowedRead = 64 << 20
-	minSlowedReads      = 6
+	// minSlowedReads is the number of these reads that even the smallest node allows.
+	minSlowedReads = 6
 )
 
 // slowedReads returns the number of long reads that are reserved for cheap kinds that have turned expensive.
