@@ -34,9 +34,11 @@ type call struct {
 	*Client
 	request *request
 	key     string
-	// credential is the API key or token that the last attempt sent.
+	// credential is the API key or token that every attempt sends, until it is refused.
 	credential string
-	attempts   int
+	// refusals counts the consecutive responses that have refused a credential.
+	refusals int
+	attempts int
 	// unknown is set once an attempt has failed in a way that leaves the outcome of the write unknown.
 	unknown bool
 	// rekeyed is set once rekey has replaced the call's idempotency key, which happens at most once.
@@ -52,6 +54,11 @@ type call struct {
 	overloaded []*endpoint
 	// borrowed is set if the current attempt was taken from the retry budget.
 	borrowed bool
+}
+
+// newCall begins a call, and thereby chooses its user.
+func (c *Client) newCall(r *request) *call {
+	return &call{Client: c, request: r, key: c.key, credential: c.firstCredential(), unknown: r.inDoubt}
 }
 
 // do sends r, with retries, and unmarshals the response body into the last argument unless that argument is
@@ -91,10 +98,10 @@ func (res *response) decode(r *request, into any) error {
 }
 
 func (c *Client) send(ctx context.Context, r *request) (*response, error) {
+	k := c.newCall(r)
 	if err := c.core.strays.await(ctx, r); err != nil {
 		return nil, err
 	}
-	k := &call{Client: c, request: r, key: c.key}
 	if r.kind == write && k.key == "" {
 		k.key = c.core.newKey()
 	}
@@ -109,7 +116,7 @@ func (c *Client) send(ctx context.Context, r *request) (*response, error) {
 // openBody sends a read request, with retries, and returns a successful response. The
 // caller must close its body.
 func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*http.Response, error) {
-	k := &call{Client: c, request: r}
+	k := c.newCall(r)
 	var opened *http.Response
 	err := k.retry(ctx, func(e *endpoint) (err error) {
 		opened, err = k.openAt(ctx, e, extra) //nolint:bodyclose // the caller closes the body
@@ -123,7 +130,7 @@ func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*
 func (k *call) openAt(ctx context.Context, e *endpoint, extra http.Header) (*http.Response, error) {
 	header := k.header(e)
 	maps.Copy(header, extra)
-	res, err := k.core.roundTrip(ctx, e, k.withConsistency(), header)
+	res, err := k.core.roundTrip(ctx, e, k.withConsistency().with(k.credential), header)
 	if err != nil {
 		return nil, err
 	}
@@ -150,6 +157,9 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		k.noteLoad(e, err)
 		if err == nil {
 			return nil
+		}
+		if k.replaceToken(err) {
+			continue
 		}
 		if leftStale(err) {
 			k.avoidStale(ctx, e)
@@ -224,12 +234,7 @@ func (c *Client) canFailOver() bool { return c.only == nil && c.core.nodes.hasHe
 func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 	watched, stop := k.watchdog(ctx, k.request.kind.checkInterval(), e)
 	defer stop()
-	if fresh := k.core.credential(); !k.unknown || sameBearer(fresh, k.credential) {
-		k.credential = fresh
-	}
-	r := *k.withConsistency()
-	r.credential = k.credential
-	res, err := k.core.exchange(watched, e, &r, k.header(e))
+	res, err := k.core.exchange(watched, e, k.withConsistency().with(k.credential), k.header(e))
 	if err != nil {
 		if cause := context.Cause(watched); errors.Is(cause, errNodeFailed) {
 			return nil, fmt.Errorf("%s: %w", e.url, cause)

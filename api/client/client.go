@@ -82,11 +82,18 @@ type Config struct {
 	// TLS configures https connections. If it is nil, the system's certificate authorities are trusted.
 	TLS *tls.Config
 
-	// Token, if set, is used instead of APIKey and returns the current token. It is called
-	// for each request, possibly concurrently. When a token expires, streams reconnect with
-	// the new one. If Token cannot get a token, it should return an empty string. Calls then
-	// fail with ErrUnauthorized, but streams that were open keep trying to reconnect.
+	// Token, if set, is used instead of APIKey and returns the current token. It is called at the start of each
+	// call, possibly concurrently. The call keeps that token until it is refused, and then continues only if Token
+	// returns another token of the same user. Streams reconnect with the current token, whoever its user is.
+	//
+	// If Token cannot get a token, it should return an empty string. Calls then fail with ErrUnauthorized, but
+	// streams that were open keep trying to reconnect.
 	Token func() string
+
+	// OnRefused, if set, receives a token that was refused with status 401, or with 403 for an SQL CALL. It runs
+	// before Token is called again, so that the program can drop the token from its cache. It may be called
+	// concurrently, and several times for one token.
+	OnRefused func(token string)
 
 	// HTTP, if set, is the HTTP client that sends all requests. The TLS field is then ignored. Note that
 	// HTTP.Timeout applies to streams too, and ends their connections.
@@ -130,6 +137,8 @@ type Client struct {
 	key string
 	// tx, if not nil, is the transaction in which SQL statements run.
 	tx *SQLTx
+	// userToken, if not nil, holds the latest token of the user that KeepUser has chosen.
+	userToken *atomic.Pointer[string]
 
 	linearizable bool
 	local        bool

@@ -127,6 +127,7 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 	if k == nil {
 		return c.do(ctx, m.alone, into)
 	}
+	c = c.KeepUser()
 	if err := c.core.strays.await(ctx, m.alone); err != nil {
 		return err
 	}
@@ -134,11 +135,14 @@ func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
 		defer k.exit(epoch, 1)
 		return c.do(ctx, m.alone, into)
 	}
-	call, kind := &sharedCall{element: m.element()}, m.alone.kind
+	call, kind := &sharedCall{element: m.element(), credential: c.firstCredential()}, m.alone.kind
 	if call.element == nil || ctx.Err() != nil {
 		return c.do(ctx, m.alone, into)
 	}
 	g := k.join(call, func(ctx context.Context, g *group) { c.sendGroup(ctx, k, kind, g) })
+	if g == nil {
+		return c.do(ctx, m.alone, into)
+	}
 	select {
 	case <-g.done:
 	case <-ctx.Done():
@@ -199,7 +203,10 @@ func (k *groupCall) attempt(ctx context.Context, e *endpoint) (*response, error)
 
 // sendGroup sends calls of one kind in one request, and sets their outcomes.
 func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, g *group) {
-	shared := &groupCall{call: call{Client: c, request: &request{kind: kind}}, combiner: k, group: g}
+	shared := &groupCall{
+		call:     call{Client: c, request: &request{kind: kind}, credential: g.credential},
+		combiner: k, group: g,
+	}
 	var res *response
 	err := shared.retry(ctx, func(e *endpoint) (err error) {
 		res, err = shared.attempt(ctx, e)
@@ -264,6 +271,10 @@ func (k *groupCall) refusal(err error) *Error {
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrTimeout, ErrRateLimited:
 		return nil // These temporary errors have already been retried, and sending the calls separately would not help.
+	case ErrUnauthorized:
+		if !refused.fromProxy() {
+			return nil // The calls share their token, and the group has already tried to replace it.
+		}
 	}
 	return refused
 }

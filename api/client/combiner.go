@@ -44,6 +44,8 @@ type combiner struct {
 
 // A group is a set of calls that share one request. It is guarded by its combiner's mutex.
 type group struct {
+	// credential is the API key or token with which all the calls have begun.
+	credential string
 	// send makes the request and sets the outcome of each call.
 	send func(context.Context, *group)
 	// calls lists the calls that have not been canceled.
@@ -62,10 +64,11 @@ type group struct {
 
 // A sharedCall is a call in a group.
 type sharedCall struct {
-	element []byte // the call's encoded part of the shared request
-	result  *reply // the result, or nil if the key does not exist
-	from    *response
-	err     error
+	credential string
+	element    []byte // the call's encoded part of the shared request
+	result     *reply // the result, or nil if the key does not exist
+	from       *response
+	err        error
 }
 
 // enter reports whether a new call should be sent in its own request. If so, the caller must call exit with
@@ -105,18 +108,22 @@ func (k *combiner) pause(d time.Duration) {
 }
 
 // join adds call to the group that has not been sent yet, and returns that group. The caller must wait
-// until the group is done, or withdraw the call with k.leave.
+// until the group is done, or withdraw the call with k.leave. If the group has another credential, join
+// returns nil, and the call needs its own request.
 func (k *combiner) join(call *sharedCall, send func(context.Context, *group)) *group {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	g := k.open
 	if g == nil {
-		g = &group{send: send, done: make(chan struct{})}
+		g = &group{credential: call.credential, send: send, done: make(chan struct{})}
 		g.stall = time.AfterFunc(stallTime, func() { k.stalled(g) })
 		k.open = g
 		if !k.busy() {
 			go k.gather()
 		}
+	}
+	if g.credential != call.credential {
+		return nil
 	}
 	g.calls = append(g.calls, call)
 	if len(g.calls) >= maxGroup {

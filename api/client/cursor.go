@@ -68,7 +68,7 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 	if c.tx != nil { // Prefetch everything: within a transaction, the node does not stream rows anyway.
 		prefetch = maxResponse
 	}
-	k := &call{Client: c, request: r}
+	k := c.newCall(r)
 	attempt := func(e *endpoint) (err error) {
 		watched, stop := k.watchdog(ctx, requestCheckInterval, e)
 		defer stop()

@@ -98,8 +98,12 @@ func (c *core) probe(ctx context.Context, e *endpoint) error {
 	if time.Since(e.readyAt) < probeTTL {
 		return nil
 	}
+	r := &request{method: http.MethodGet, path: "/readyz"}
+	if e.configured { // A discovered URL may lead to a server that does not belong to the cluster.
+		r.credential = c.credential()
+	}
 	start := time.Now()
-	res, err := c.check(ctx, e, &request{method: http.MethodGet, path: "/readyz", anonymous: !e.configured})
+	res, err := c.check(ctx, e, r)
 	if err != nil {
 		return err
 	}
@@ -139,7 +143,8 @@ func (c *core) refreshMembers(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/v1/cluster"}, header)
+	r := &request{method: http.MethodGet, path: "/v1/cluster", credential: c.credential()}
+	res, err := c.exchange(ctx, e, r, header)
 	if err != nil {
 		return false
 	}

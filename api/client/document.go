@@ -195,6 +195,7 @@ func (c *Client) deleteMatching(ctx context.Context, filter Filter, segments ...
 	if err != nil {
 		return 0, err
 	}
+	c = c.KeepUser()
 	for round := 0; ; round++ {
 		var out struct {
 			Deleted int

@@ -39,12 +39,19 @@ type request struct {
 	query  url.Values
 	body   []byte   // the JSON body, or nil
 	sql    *sqlCall // additional state of an SQL request, or nil
-	// credential, if not empty, is sent instead of the client's current API key or token.
+	// credential is the API key or token of one attempt, or empty to send none.
 	credential string
 	// lenient allows the node to ignore JSON fields that it does not know.
 	lenient bool
-	// anonymous omits the credential, for example because the recipient may not belong to the cluster.
-	anonymous bool
+	// inDoubt is set if an earlier call with the same idempotency key has had an unknown outcome.
+	inDoubt bool
+}
+
+// with returns a copy of r that carries the credential.
+func (r *request) with(credential string) *request {
+	attempt := *r
+	attempt.credential = credential
+	return &attempt
 }
 
 // A response is an HTTP response with the node's headers parsed.
@@ -123,12 +130,8 @@ func (c *core) newRequest(ctx context.Context, e *endpoint, r *request, header h
 		// connection. The nil value has that effect without sending the header.
 		req.Header["Idempotency-Key"] = nil
 	}
-	credential := r.credential
-	if credential == "" {
-		credential = c.credential()
-	}
-	if credential != "" && !r.anonymous {
-		req.Header.Set("Authorization", "Bearer "+credential)
+	if r.credential != "" {
+		req.Header.Set("Authorization", "Bearer "+r.credential)
 	}
 	return req, nil
 }
@@ -145,9 +148,6 @@ func (c *core) roundTrip(ctx context.Context, e *endpoint, r *request, header ht
 	}
 	c.reached.Store(true)
 	c.nodes.observe(e, res.Header)
-	if res.Request == nil { // A custom transport may leave res.Request unset.
-		res.Request = req
-	}
 	return res, nil
 }
 

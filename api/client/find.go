@@ -40,22 +40,22 @@ func WithVectors() FindOption {
 
 // Count returns the number of documents that match filter. A nil filter matches all.
 func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
-	return finder[Document](d.findPage).count(ctx, filter)
+	return finder[Document](d.findPage).count(ctx, d.client, filter)
 }
 
 // Find iterates over the documents that match filter, in byte order of their ids unless
 // [SortBy] is given. A nil filter matches all. Documents are fetched in pages, so one
 // whose position changes during the iteration may be yielded twice or skipped.
 func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Document, error] {
-	return finder[Document](d.findPage).all(ctx, filter, d.client.core.cfg.PageSize, options)
+	return finder[Document](d.findPage).all(ctx, d.client, filter, options)
 }
 
-func (d Documents) findPage(ctx context.Context, query map[string]any) ([]Document, pageInfo, error) {
+func (d Documents) findPage(ctx context.Context, c *Client, query map[string]any) ([]Document, pageInfo, error) {
 	var page struct {
 		pageInfo
 		Documents []documentWire
 	}
-	err := d.client.post(ctx, read, query, &page, "doc", d.name, "find")
+	err := c.post(ctx, read, query, &page, "doc", d.name, "find")
 	docs := make([]Document, len(page.Documents))
 	for i := range docs {
 		docs[i] = page.Documents[i].document()
@@ -65,17 +65,17 @@ func (d Documents) findPage(ctx context.Context, query map[string]any) ([]Docume
 
 // Count returns the number of points whose metadata matches filter. A nil filter matches all.
 func (v Vectors) Count(ctx context.Context, filter Filter) (int, error) {
-	return finder[Point](v.findPage).count(ctx, filter)
+	return finder[Point](v.findPage).count(ctx, v.client, filter)
 }
 
 // Find iterates over the points whose metadata matches filter, in byte order of their ids.
 // A nil filter matches all. It accepts the options [Limit] and [WithVectors]. Points are
 // fetched in pages, so the result is not a snapshot.
 func (v Vectors) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Point, error] {
-	return finder[Point](v.findPage).all(ctx, filter, v.client.core.cfg.PageSize, options)
+	return finder[Point](v.findPage).all(ctx, v.client, filter, options)
 }
 
-func (v Vectors) findPage(ctx context.Context, query map[string]any) ([]Point, pageInfo, error) {
+func (v Vectors) findPage(ctx context.Context, c *Client, query map[string]any) ([]Point, pageInfo, error) {
 	if filter, _ := query["filter"].(Filter); len(filter) == 0 {
 		delete(query, "filter") // An empty filter would skip the points without metadata.
 	}
@@ -83,7 +83,7 @@ func (v Vectors) findPage(ctx context.Context, query map[string]any) ([]Point, p
 		pageInfo
 		Points []Point
 	}
-	err := v.client.post(ctx, read, query, &page, "vector", v.name, "find")
+	err := c.post(ctx, read, query, &page, "vector", v.name, "find")
 	// A node of version 0.4 lacks this route and answers not_found. Change the error, because callers would
 	// take it for a missing collection.
 	if refused, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(refused.Message, "no such route") {
@@ -99,8 +99,8 @@ type pageInfo struct {
 	Count int
 }
 
-// A finder fetches one page of the items that match a query.
-type finder[T any] func(ctx context.Context, query map[string]any) ([]T, pageInfo, error)
+// A finder uses c to fetch one page of the items that match a query.
+type finder[T any] func(ctx context.Context, c *Client, query map[string]any) ([]T, pageInfo, error)
 
 func newFindQuery(filter Filter, limit int) map[string]any {
 	query := map[string]any{"limit": limit}
@@ -110,17 +110,19 @@ func newFindQuery(filter Filter, limit int) map[string]any {
 	return query
 }
 
-func (f finder[T]) count(ctx context.Context, filter Filter) (int, error) {
+func (f finder[T]) count(ctx context.Context, c *Client, filter Filter) (int, error) {
 	query := newFindQuery(filter, 1)
 	query["count"] = true
-	_, page, err := f(ctx, query)
+	_, page, err := f(ctx, c, query)
 	return page.Count, err
 }
 
 // all iterates over the items of all pages.
-func (f finder[T]) all(ctx context.Context, filter Filter, pageSize int, options []FindOption) iter.Seq2[T, error] {
+func (f finder[T]) all(ctx context.Context, c *Client, filter Filter, options []FindOption) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var zero T
+		c := c.KeepUser()
+		pageSize := c.core.cfg.PageSize
 		query := newFindQuery(filter, pageSize)
 		for _, option := range options {
 			option(query)
@@ -135,7 +137,7 @@ func (f finder[T]) all(ctx context.Context, filter Filter, pageSize int, options
 			if limited {
 				query["limit"] = min(int(left), pageSize)
 			}
-			items, page, err := f(ctx, query)
+			items, page, err := f(ctx, c, query)
 			if err != nil {
 				yield(zero, err)
 				return

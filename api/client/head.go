@@ -35,6 +35,11 @@ type headKey struct {
 	only       *endpoint
 	collection string
 	lock       string // name of the lock; empty for a queue
+	user       string // the waiters' user, because another user may see other documents
+}
+
+func (c *Client) headKey(collection, lock string) headKey {
+	return headKey{only: c.only, collection: collection, lock: lock, user: claimsOf(c.firstCredential()).user()}
 }
 
 // A headWatch uses a live view to track the holder of a lock or the next job of a queue.

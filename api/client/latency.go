@@ -71,7 +71,7 @@ func (c *core) ping(ctx context.Context, e *endpoint) time.Duration {
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errNoAnswer)
 	defer cancel()
 	start := time.Now()
-	res, err := c.check(ctx, e, &request{method: http.MethodGet, path: "/v1/health", anonymous: true})
+	res, err := c.check(ctx, e, &request{method: http.MethodGet, path: "/v1/health"})
 	if err != nil || res.node == "" {
 		return unanswered
 	}

@@ -64,6 +64,7 @@ func (c *Client) lock(
 	if name == "" || ttl < minLease {
 		return nil, newError(ErrInvalidArgument, "a lock needs a name, and a TTL of at least %v", minLease)
 	}
+	c = c.KeepUser()
 	for ctx.Err() == nil {
 		l := &Lock{client: c.WithKey(""), name: name, ttl: ttl}
 		l.client.alone = true
@@ -177,7 +178,7 @@ func (l *Lock) checkFirst(ctx context.Context) error {
 // await blocks until l holds the lock or its document is gone. It opens a stream only if the lock is
 // contended.
 func (l *Lock) await(ctx context.Context) error {
-	heads, key := &l.client.core.heads, headKey{l.client.only, lockCollection, l.name}
+	heads, key := &l.client.core.heads, l.client.headKey(lockCollection, l.name)
 	if !heads.has(key) {
 		if err := l.checkFirst(ctx); !errors.Is(err, ErrLocked) {
 			return err

@@ -63,6 +63,13 @@ func (q *Queue) warn(err error) {
 	(*q.onWarning)(err)
 }
 
+// keepUser returns a queue whose claims and jobs act for the current user.
+func (q *Queue) keepUser() *Queue {
+	kept := *q
+	kept.client = q.client.KeepUser()
+	return &kept
+}
+
 func (q *Queue) jobs() Documents { return q.client.Documents(q.name) }
 
 // Push adds a job that becomes due after the given delay, and returns its id. payload can be anything that
@@ -93,6 +100,7 @@ func pushUpdate(id string, payload any, delay time.Duration) Update {
 // Claim waits until a job is due or ctx is done. The returned job is hidden from other workers until the
 // timeout has elapsed. Unless it is acknowledged, retried or extended by then, the job becomes due again.
 func (q *Queue) Claim(ctx context.Context, timeout time.Duration) (*Job, error) {
+	q = q.keepUser()
 	if job, err := q.TryClaim(ctx, timeout); job != nil || err != nil {
 		return job, err
 	}
@@ -105,6 +113,7 @@ func (q *Queue) TryClaim(ctx context.Context, timeout time.Duration) (*Job, erro
 		return nil, newError(ErrInvalidArgument,
 			"a claim needs a timeout of at least 1ms, and MaxAttempts must not be negative")
 	}
+	q = q.keepUser()
 	graced, cancel := withGrace(ctx)
 	defer cancel()
 	for ctx.Err() == nil {
@@ -124,7 +133,7 @@ func (q *Queue) TryClaim(ctx context.Context, timeout time.Duration) (*Job, erro
 // claim request.
 func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) {
 	want := Events{Collection: q.name, Filter: Filter{"due": Filter{"$gte": 0}}, Sort: []string{"due"}, Limit: 1}
-	watch, leave := q.client.core.heads.join(q.client, headKey{only: q.client.only, collection: q.name}, want)
+	watch, leave := q.client.core.heads.join(q.client, q.client.headKey(q.name, ""), want)
 	defer leave()
 	select {
 	case watch.turn <- struct{}{}:

@@ -23,10 +23,13 @@ func (s *subscription) run(ctx context.Context) (err error) {
 		if s.request, err = s.feed.nextRequest(); err != nil {
 			return err
 		}
+		if s.connected && !s.replaced {
+			s.credential = s.firstCredential()
+		}
 		e, healthy := s.nextEndpoint()
 		s.attempts++
 		start, from, live := time.Now(), s.feed.reached(), s.request.path == livePath
-		err := s.follow(ctx, e)
+		err := s.afterRefusal(s.follow(ctx, e))
 		if live && errors.Is(err, ErrNotFound) {
 			if err := s.seekLiveQueries(ctx, e); err != nil {
 				return s.finalError(ctx, err)
@@ -65,6 +68,26 @@ func (s *subscription) run(ctx context.Context) (err error) {
 			return s.finalError(ctx, err)
 		}
 	}
+}
+
+// afterRefusal replaces the stream's token if err refuses that token, and returns the error to act on. Unlike other
+// calls, a stream that has been open outlasts a missing token, and accepts the token of any user.
+func (s *subscription) afterRefusal(err error) error {
+	s.replaced = false
+	if !s.noteRefusal(err) {
+		return err
+	}
+	switch fresh := s.core.credential(); {
+	case s.connected && fresh == "":
+		s.refusals-- // Nothing was replaced.
+		return errNoToken
+	case s.connected && s.userToken == nil && fresh != s.credential:
+		s.credential = fresh
+	case !s.adopt(fresh):
+		return err
+	}
+	s.replaced = true
+	return errReopen
 }
 
 // nextEndpoint returns the endpoint for the next connection, and whether it is known to be healthy.

@@ -27,6 +27,7 @@ func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error
 	if c.key != "" {
 		return nil, newError(ErrInvalidArgument, "WithKey is for a single write, not for an SQL transaction")
 	}
+	c = c.KeepUser()
 	options.Mode = cmp.Or(options.Mode, Immediate)
 	options.Timeout = cmp.Or(options.Timeout, defaultSQLTimeout)
 	if options.Mode == Immediate {

@@ -61,6 +61,8 @@ type SQLTx struct {
 	id        string
 	mode      SQLMode
 	commitKey string
+	// commitInDoubt is set if the last Commit has had an unknown outcome.
+	commitInDoubt bool
 	// ended is set once this client has committed the transaction or begun to roll it back.
 	ended atomic.Bool
 
@@ -228,7 +230,12 @@ func (tx *SQLTx) Commit(ctx context.Context) error {
 	}
 	r := tx.end("/v1/sql/commit")
 	r.sql.timeout, r.sql.began = tx.c.statementTimeout, time.Now()
-	err := tx.inTurn(ctx, r, func() error { return tx.c.WithKey(tx.commitKey).do(ctx, r, nil) })
+	err := tx.inTurn(ctx, r, func() error {
+		r.inDoubt = tx.commitInDoubt
+		err := tx.c.WithKey(tx.commitKey).do(ctx, r, nil)
+		tx.commitInDoubt = errors.Is(err, ErrUnknownOutcome)
+		return err
+	})
 	if err == nil {
 		tx.ended.Store(true)
 	}

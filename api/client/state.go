@@ -191,6 +191,7 @@ func (c *Client) delete(ctx context.Context, op *txState, options []DeleteOption
 // state when it is read, and is not older than the previous one.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
+		c := c.KeepUser()
 		limit := strconv.Itoa(c.core.cfg.PageSize)
 		query := url.Values{"prefix": {prefix}, "limit": {limit}}
 		for {

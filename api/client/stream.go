@@ -173,7 +173,7 @@ func (s *stream) idleTimeout() time.Duration {
 
 func (s *stream) reached() uint64 { return s.position }
 
-func (s *stream) opened(head *response, authorization string) error {
+func (s *stream) opened(head *response, credential string) error {
 	s.responder = head.header.Get("Kiss-Cluster")
 	if s.position == Now {
 		if s.responder == "" {
@@ -181,7 +181,7 @@ func (s *stream) opened(head *response, authorization string) error {
 		}
 		s.position, s.cluster = head.offset, s.responder // A reconnect resumes from this offset.
 	}
-	granted := grants(authorization)
+	granted := grants(credential)
 	changed := s.grants != nil && granted != *s.grants
 	s.grants = &granted
 	if changed && s.want.Snapshot && s.position != 0 {

@@ -28,7 +28,7 @@ type feed interface {
 	// nextRequest prepares for a connection, and returns its request.
 	nextRequest() (*request, error)
 	// opened is called when a node has accepted the request.
-	opened(head *response, authorization string) error
+	opened(head *response, credential string) error
 	// deliver handles a frame. It returns errStopped if the consumer has left the loop.
 	deliver(*frame) error
 	// reached returns the position, which changes when a connection makes progress.
@@ -45,6 +45,8 @@ type subscription struct {
 
 	// connected is set once a node has accepted the request.
 	connected bool
+	// replaced is set if the last attempt has ended with the replacement of its token.
+	replaced bool
 	// stale is set if the node was stale when it accepted this connection.
 	stale bool
 	// pauses counts the consecutive waits for a current node, for a token, or for a node with live queries.
@@ -58,7 +60,7 @@ type subscription struct {
 
 // subscribe passes frames to f until an error is final. It returns nil if the consumer has left the loop.
 func (c *Client) subscribe(ctx context.Context, f feed) error {
-	s := &subscription{call: call{Client: c}, feed: f}
+	s := &subscription{call: *c.newCall(&request{}), feed: f}
 	if err := s.run(ctx); !errors.Is(err, errStopped) {
 		return err
 	}
@@ -84,7 +86,7 @@ func (s *subscription) follow(ctx context.Context, e *endpoint) (err error) {
 		}
 	}()
 
-	res, err := s.core.roundTrip(ctx, e, s.request, s.staleHeader(e))
+	res, err := s.core.roundTrip(ctx, e, s.request.with(s.credential), s.staleHeader(e))
 	if err != nil {
 		return err
 	}
@@ -101,6 +103,9 @@ func (s *subscription) follow(ctx context.Context, e *endpoint) (err error) {
 		if f.event == "expired" {
 			return s.expired()
 		}
+		if f.isForeign() {
+			continue
+		}
 		idle.Stop() // Time spent in the consumer's loop is not idle time.
 		if err := s.feed.deliver(f); err != nil {
 			return err
@@ -111,9 +116,9 @@ func (s *subscription) follow(ctx context.Context, e *endpoint) (err error) {
 
 // opened checks the response header of a new connection.
 func (s *subscription) opened(e *endpoint, res *http.Response) error {
-	authorization, cluster := res.Request.Header.Get("Authorization"), res.Header.Get("Kiss-Cluster")
+	cluster := res.Header.Get("Kiss-Cluster")
 	head, err := checkStreamed(res)
-	if errors.Is(err, ErrUnauthorized) && s.connected && s.core.cfg.Token != nil && authorization == "" {
+	if errors.Is(err, ErrUnauthorized) && s.connected && s.core.cfg.Token != nil && s.credential == "" {
 		return errNoToken
 	}
 	s.session.observe(cluster, 0) // Another cluster may have refused the request for an offset that it lacks.
@@ -124,7 +129,8 @@ func (s *subscription) opened(e *endpoint, res *http.Response) error {
 		s.core.nodes.markUp(e, head.node, cluster)
 	}
 	s.connected, s.stale, s.unsupportedSince = true, isStale(head.header), time.Time{}
-	return s.feed.opened(head, authorization)
+	s.refusals = 0
+	return s.feed.opened(head, s.credential)
 }
 
 // expired returns the error that ends a connection whose token has expired.

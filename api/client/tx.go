@@ -214,6 +214,7 @@ func (tx *Tx) Exec(sql string, params ...any) *Result {
 
 // Commit applies the operations of tx atomically and fills in their results.
 func (c *Client) Commit(ctx context.Context, tx *Tx) error {
+	c = c.KeepUser()
 	for {
 		refusal := c.commit(ctx, tx)
 		ack := tx.refusedAck(refusal)

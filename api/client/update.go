@@ -17,6 +17,7 @@ import (
 func (c *Client) Update(
 	ctx context.Context, key string, change func(old Item) (any, error), options ...PutOption,
 ) (Item, error) {
+	c = c.KeepUser()
 	read := func() (Item, error) { return c.Get(ctx, key) }
 	return update(c, read, change, options, func(c *Client, value any, options ...PutOption) (Item, error) {
 		return c.Put(ctx, key, value, options...)
@@ -28,6 +29,7 @@ func (c *Client) Update(
 func (d Documents) Update(
 	ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption,
 ) (Document, error) {
+	d.client = d.client.KeepUser()
 	read := func() (Item, error) {
 		// Nodes of version 0.2 report a document's expiry only if the document is read as a key.
 		item, err := d.client.Get(ctx, documentKey(d.name, id))

@@ -161,6 +161,7 @@ func (v Vectors) Create(ctx context.Context, dim int, metric Metric) error {
 // Ensure creates the collection unless it exists. If it exists with another dimension or
 // metric, the error is [ErrAlreadyExists].
 func (v Vectors) Ensure(ctx context.Context, dim int, metric Metric) error {
+	v.client = v.client.KeepUser()
 	err := v.Create(ctx, dim, metric)
 	refused, ok := errors.AsType[*Error](err)
 	if !ok || refused.Code != ErrAlreadyExists {

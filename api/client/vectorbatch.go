@@ -41,6 +41,7 @@ type vectorBatch[T any] struct {
 
 // write sends the items in parts. It halves the size of the parts whenever a part is too large.
 func (b vectorBatch[T]) write(ctx context.Context) (refused []error, err error) {
+	b.vectors.client = b.vectors.client.KeepUser()
 	for size := maxBatchItems; len(refused) < len(b.items); {
 		start := len(refused)
 		size = min(size, len(b.items)-start)

@@ -29,6 +29,7 @@ func (q *Queue) Work(ctx context.Context, timeout time.Duration, handle func(con
 	if timeout < minLease {
 		return newError(ErrInvalidArgument, "a worker needs a timeout of at least %v", minLease)
 	}
+	q = q.keepUser()
 	job, err := q.Claim(ctx, timeout)
 	for err == nil {
 		job, err = q.advance(ctx, job, job.run(ctx, timeout, handle), timeout)

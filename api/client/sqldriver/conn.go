@@ -55,6 +55,8 @@ type conn struct {
 	ownsConnector bool
 	client        *client.Client // the connector's client, with busyTimeout applied
 	busyTimeout   time.Duration
+	// caller is like client, but keeps the user of the current call, which may take several requests.
+	caller *client.Client
 
 	tx           *transaction // the open transaction, or nil in autocommit mode
 	keys         keySettings
@@ -72,7 +74,7 @@ func (c *conn) runner() runner {
 	if c.tx != nil {
 		return c.tx
 	}
-	return c.client
+	return c.caller
 }
 
 // Ping implements driver.Pinger.
@@ -118,6 +120,7 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 // transaction is rolled back, even if the error occurs later, while the rows are being read. Without the
 // rollback, the pool would hand out a connection with an open transaction that no caller knows of.
 func (c *conn) call(ctx context.Context, text string, args []driver.NamedValue) (*rows, error) {
+	c.caller = c.client.KeepUser()
 	before := c.tx
 	last, err := c.run(ctx, text, args)
 	after := c.tx

@@ -104,7 +104,7 @@ func openConnector(name string) (*connector, error) {
 func (c *connector) Connect(context.Context) (driver.Conn, error) { return c.connect(), nil }
 
 func (c *connector) connect() *conn {
-	connection := &conn{connector: c, client: c.shared, busyTimeout: defaultBusyTimeout}
+	connection := &conn{connector: c, client: c.shared, caller: c.shared, busyTimeout: defaultBusyTimeout}
 	if c.busyTimeout != nil {
 		connection.setBusyTimeout(*c.busyTimeout)
 	}

@@ -94,6 +94,7 @@ const defaultBusyTimeout = time.Minute
 // that is already open.
 func (c *conn) setBusyTimeout(timeout time.Duration) {
 	c.busyTimeout, c.client = timeout, c.shared.WithBusyTimeout(timeout)
+	c.caller = c.caller.WithBusyTimeout(timeout)
 }
 
 // set runs a PRAGMA that the driver handles itself, such as busy_timeout. It sends no request.

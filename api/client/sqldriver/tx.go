@@ -45,6 +45,7 @@ func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(
 
 // BeginTx implements driver.ConnBeginTx. Every isolation level gets a serializable transaction.
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	c.caller = c.client.KeepUser()
 	mode := c.txMode
 	if options.ReadOnly {
 		mode = client.ReadOnly
@@ -68,7 +69,7 @@ func (c *conn) begin(ctx context.Context, mode client.SQLMode) error {
 	if c.tx != nil {
 		return refuse("cannot start a transaction within a transaction")
 	}
-	begun, err := c.client.Begin(ctx, client.SQLTxOptions{Mode: mode, KeepAlive: true})
+	begun, err := c.caller.Begin(ctx, client.SQLTxOptions{Mode: mode, KeepAlive: true})
 	if err == nil {
 		c.tx = &transaction{SQLTx: begun}
 	}
