@@ -5,7 +5,10 @@ import unittest
 from unittest.mock import Mock, patch
 
 from kissvdb.combiner import SEND_ALONE, Combiner
+from kissvdb.credential import User
 from kissvdb.transport import AsyncNet
+
+ANN, BOB = User("ann", None), User("bob", None)
 
 
 @patch("kissvdb.combiner.STALL_TIME", 3600)
@@ -21,7 +24,7 @@ class CombinerTest(unittest.IsolatedAsyncioTestCase):
         return {call: element.upper() for call, element in elements.items()}
 
     async def join(self, *elements):
-        joins = [self.combiner.join(AsyncNet(), e, "ann", self.send, Mock()) for e in elements]
+        joins = [self.combiner.join(AsyncNet(), e, ANN, self.send, Mock()) for e in elements]
         calls = [asyncio.create_task(join) for join in joins]
         await asyncio.sleep(0)  # Let the calls start.
         return calls
@@ -41,7 +44,7 @@ class CombinerTest(unittest.IsolatedAsyncioTestCase):
 
     async def test_credentials_do_not_mix(self):
         await self.join(b"of ann")
-        result = await self.combiner.join(AsyncNet(), b"of bob", "bob", self.send, Mock())
+        result = await self.combiner.join(AsyncNet(), b"of bob", BOB, self.send, Mock())
         self.assertIs(result, SEND_ALONE)
 
     async def test_last_caller_ends_the_request(self):

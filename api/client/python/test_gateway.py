@@ -19,9 +19,9 @@ from kissvdb import AsyncClient, Client, InvalidRequest, Unavailable, UnknownOut
 
 URL = os.environ["KISSVDB_URL"]
 
-# A verdict says whether the gateway passes, loses or holds a response. Any other verdict is the
-# HTTP status with which it refuses the request.
-PASS, LOSE, HOLD = 0, 1, 2
+# A verdict says whether the gateway passes, loses or holds a response, or answers like a node that
+# forbids the request or ends a stream. Any other verdict is the HTTP status of its own refusal.
+PASS, LOSE, HOLD, FORBID, EXPIRE = range(5)
 CROWD = 40  # concurrent calls, most of which may join groups
 
 
@@ -38,6 +38,10 @@ class Exchange(BaseHTTPRequestHandler):
         self.token = self.headers.get("Authorization", "").removeprefix("Bearer ")
         self.server.seen.append(self)
         verdict = self.server.judge(self)
+        if verdict == FORBID:
+            return self.answer(403, b'{"error":"forbidden","message":"no such statement"}')
+        if verdict == EXPIRE:
+            return self.answer(200, b"event: ping\ndata: alive\n\nevent: expired\ndata: {}\n\n")
         if verdict > HOLD:
             return self.send_error(verdict)
         with closing(HTTPConnection(urlsplit(URL).netloc)) as node:
@@ -56,6 +60,13 @@ class Exchange(BaseHTTPRequestHandler):
 
     do_GET = do_PUT = do_POST = do_DELETE = forward
 
+    def answer(self, status: int, body: bytes) -> None:
+        self.send_response(status)
+        self.send_header("Kiss-Node", "n1")
+        self.send_header("Kiss-Cluster", "cluster")
+        self.end_headers()
+        self.wfile.write(body)
+
     def log_message(self, *message: Any) -> None:
         pass
 
@@ -70,10 +81,10 @@ class Gateway(ThreadingHTTPServer):
         self.judge: Callable[[Exchange], int] = lambda _: PASS
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
-    def script(self, *verdicts: int) -> None:
-        """Set the verdicts on the next requests. Later requests pass."""
+    def script(self, *verdicts: int, only: str = "") -> None:
+        """Set the verdicts on the next requests to the path prefix `only`. Other requests pass."""
         rest = iter(verdicts)
-        self.judge = lambda _: next(rest, PASS)
+        self.judge = lambda exchange: next(rest, PASS) if exchange.path.startswith(only) else PASS
 
     def handle_error(self, *request: Any) -> None:
         pass  # Clients close their streams.
@@ -88,7 +99,7 @@ class Revision(int, Enum):
     ABSENT = 0
 
 
-class GatewayTest(unittest.TestCase):
+class GatewayCase(unittest.TestCase):
     def setUp(self) -> None:
         self.gateway = Gateway()
         self.addCleanup(self.gateway.server_close)
@@ -109,6 +120,8 @@ class GatewayTest(unittest.TestCase):
     def tokens(self) -> Set[str]:
         return {exchange.token for exchange in self.gateway.seen}
 
+
+class GatewayTest(GatewayCase):
     def test_write_in_doubt_outlasts_an_error_of_the_token_function(self) -> None:
         tokens = [token("ann", 1)]
         self.gateway.script(LOSE)

@@ -5,10 +5,10 @@ import unittest
 from collections import Counter
 from unittest.mock import Mock, patch
 
-from kissvdb.call import Options, Session
 from kissvdb.core import Core, DeadlineExceeded, Watchdog
 from kissvdb.live import MAX_LAG, live
 from kissvdb.nodes import Destination
+from kissvdb.options import Options, Session
 from kissvdb.sql import Statements
 from kissvdb.transport import BlockingNet, run
 

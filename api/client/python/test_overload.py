@@ -8,8 +8,9 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from kissvdb import Error
-from kissvdb.call import Call, Options, Session
+from kissvdb.call import Call
 from kissvdb.core import Core
+from kissvdb.options import Options, Session
 from kissvdb.request import write_request
 from kissvdb.sql import Statements
 from kissvdb.transport import AsyncNet

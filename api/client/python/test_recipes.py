@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -23,23 +22,6 @@ class RecipeTest(unittest.TestCase):
         """Wait until the lock `name` has `count` holders and waiters in total."""
         views = self.db.view(collection="locks", filter={"name": name})
         next(view for view in views if len(view.items) == count)
-
-    def test_lock_outlasts_errors_of_the_token_function(self) -> None:
-        main, failed, retried = threading.current_thread(), set(), threading.Semaphore(0)
-
-        def token() -> str:
-            thread = threading.current_thread()
-            if thread is main:
-                return ""
-            if thread in failed:
-                retried.release()
-                return ""
-            failed.add(thread)
-            raise RuntimeError("the login service is down")
-
-        db = self.db.using(api_key=token, node=URL)
-        with db.lock("token errors", 6):
-            self.assertTrue(retried.acquire(timeout=60))
 
     def test_lock_excludes_threads(self) -> None:
         def increment(_: int) -> int:

@@ -31,7 +31,7 @@ class StrayTest(unittest.IsolatedAsyncioTestCase):
         self.attempts: asyncio.Queue[bytes] = asyncio.Queue()
         self.endings: asyncio.Queue[Any] = asyncio.Queue()
         self.others: List[bytes] = []
-        with patch("kissvdb.call.MAX_WRITES", 1):
+        with patch("kissvdb.options.MAX_WRITES", 1):
             self.db = AsyncClient("http://node", wait_for_nodes=True).using(node="http://node")
         self.db._core._connect = self.connect
         self.ahead = asyncio.create_task(self.db.put("ahead", 1))

@@ -6,10 +6,11 @@ import json
 from itertools import islice
 from typing import Any, Iterable, List, Optional
 
-from .call import Call, Options
+from .call import Call
 from .core import Core
 from .errors import Error, InvalidRequest
 from .models import encode, read_error
+from .options import Options
 from .request import write_request
 
 # These are the nodes' default values of MAX_VECTOR_BATCH and MAX_BODY_BYTES.
@@ -24,6 +25,7 @@ async def write_batch(
 
     The size of the parts is halved whenever a part is too large.
     """
+    options = options.keep_user()
     results: List[Optional[Error]] = []
     pending: List[Any] = []
     source, size = iter(items), MAX_ITEMS

@@ -9,7 +9,8 @@ import random
 import socket
 import ssl
 import time
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
+from itertools import count
 from typing import (
     AsyncGenerator,
     Awaitable,
@@ -26,7 +27,6 @@ from typing import (
 from uuid import UUID
 
 from .budget import Allowance
-from .combiner import MAX_READS, MAX_WRITES, Combiner
 from .core import (
     CHECK_INTERVAL,
     LONG_CHECK_INTERVAL,
@@ -36,14 +36,15 @@ from .core import (
     Watchdog,
     clock_skew,
 )
-from .credential import APIKey, bearer, current, try_current
+from .credential import MAX_REPLACEMENTS, User
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
 from .models import TTL, seconds
 from .nodes import Destination, Endpoint, is_stale
-from .process import ForkSafe
-from .request import Kind, Request, as_text
+from .options import Options
+from .request import Kind, Request
 from .stale import Insistence, StaleNode
+from .tokens import may_replace
 
 T = TypeVar("T")
 
@@ -104,70 +105,12 @@ def proxy_refused(status: int) -> bool:
     return 400 <= status < 500 and status not in (408, 499)
 
 
-class Session(ForkSafe):
-    """Tracks the highest offset seen, which later reads must reflect."""
-
-    def __init__(self, offset: int = 0) -> None:
-        super().__init__()
-        self.offset = offset
-        self.cluster = ""
-
-    def observe(self, cluster: str, offset: int) -> None:
-        """Record the offset of a response. A different cluster id resets the session."""
-        with self._lock:
-            if cluster and cluster != self.cluster:
-                if self.cluster:
-                    self.offset = 0
-                self.cluster = cluster
-            self.offset = max(self.offset, offset)
-
-
-@dataclass(frozen=True)
-class Options:
-    """The options of a client's calls. See `Client.using`."""
-
-    session: Session
-    timeout: float
-    api_key: APIKey = field(repr=False)
-    consistency: str = "session"
-    min_offset: int = 0
-    page_size: int = 100
-    key: str = ""
-    only: Optional[Endpoint] = None
-    combine: bool = True
-    drafts: bool = True
-    in_transaction: bool = False
-    statement_timeout: float = 0  #: the limit in seconds, or 0 for the nodes' usual limits
-    # Calls share requests only if they use the same Options: `replace` creates new combiners.
-    reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
-    writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))
-
-    def credential(self) -> str:
-        """Return the API key or token for the next request."""
-        return current(self.api_key)
-
-    def required_offset(self) -> int:
-        """Return the offset that a read must reflect."""
-        seen = 0 if self.consistency == "local" else self.session.offset
-        return max(self.min_offset, seen)
-
-    def refuse_key(self, what: str) -> None:
-        """Raise an error if there is an idempotency key, because `what` takes several writes."""
-        if self.key:
-            raise new_error("invalid_argument", f"an idempotency key is for one write, not {what}")
-
-    def for_part(self, part: int) -> Options:
-        """Return the options for one request of a call that needs several.
-
-        Part 0 uses the caller's idempotency key, and later parts derive their keys from it.
-        """
-        return replace(self, key=f"{as_text(self.key)}/{part}") if self.key and part else self
-
-
 class Call:
     """A request and the state of its retries."""
 
-    def __init__(self, core: Core, options: Options, request: Request) -> None:
+    def __init__(
+        self, core: Core, options: Options, request: Request, user: Optional[User] = None
+    ) -> None:
         self.core, self.options, self.request = core, options, request
         self.attempts = 0
         self.offset = 0  #: the offset of the last response
@@ -181,9 +124,11 @@ class Call:
         # `deadline` limits only the retries. An attempt in flight may run until `_last_deadline`.
         self._last_deadline = self.deadline + TIMEOUTS_PER_CALL * self._statement_timeout
         self._key = options.key or new_key(core.skew)
-        self._credential = ""  # the API key or token that the last attempt sent
+        self._user = user or options.user()
+        self._credential = ""  # the API key or token that every attempt sends, until it is refused
+        self._refusals = 0  # the number of consecutive responses that have refused a credential
         self._rekeyed = False
-        self._unknown = False  # whether an attempt may have taken effect
+        self._unknown = request.in_doubt  # whether an attempt may have taken effect
         # The endpoint of each attempt that failed before the client had reached any node.
         self._unresponsive: List[Endpoint] = []
         self._limited: Optional[Endpoint] = None  # the endpoint that rate-limited the last attempt
@@ -192,11 +137,13 @@ class Call:
 
     async def read(self) -> bytes:
         """Return the body of the successful response."""
+        await self._begin()
         await self.core.strays.wait(self.request, self.deadline)
         return await self._retry(self._read)
 
     async def parts(self) -> AsyncGenerator[bytes, None]:
         """Yield the body of the successful response as it arrives, without a deadline."""
+        await self._begin()
         response = await self._retry(self._open)
         if self._watchdog:
             self._watchdog.deadline, self._watchdog.interval = FOREVER, LONG_CHECK_INTERVAL
@@ -216,7 +163,24 @@ class Call:
     def repetition(self, timeout: float) -> Call:
         """Return a call with the same idempotency key and credential, which any thread may run."""
         options = replace(self.options, timeout=timeout, key=self._key, api_key=self._credential)
-        return Call(self.core, replace(options, statement_timeout=0), self.request)
+        return Call(self.core, replace(options, statement_timeout=0, kept_user=None), self.request)
+
+    async def _begin(self) -> None:
+        """Get the call's first credential.
+
+        A read outlasts network errors of the token function. A write does not wait, because the
+        function might return another user's token by then.
+        """
+        for failures in count(1):
+            try:
+                self._credential = self._user.credential()
+                return
+            except OSError as error:
+                delay = doubling(MIN_BACKOFF, MAX_BACKOFF, failures)
+                late = self.core.closed or time.monotonic() + delay >= self.deadline
+                if late or self.request.kind is not Kind.READ:
+                    raise new_error("unreachable", f"the token function failed: {error}") from error
+            await self.core.net.sleep(delay)
 
     async def _retry(self, attempt: Callable[[Endpoint], Awaitable[T]]) -> T:
         while True:
@@ -232,6 +196,8 @@ class Call:
             except (Error, OSError) as error:
                 self._allowance.note(e, error)
                 self._renew_deadline(sent, error)
+                if self._note_refusal(error) and self._adopt(await self._after_refusal()):
+                    continue
                 failure = await self._repair(error)
             if failure:
                 await self._await_retry(e, healthy, failure)
@@ -280,7 +246,6 @@ class Call:
         deadline = self._last_deadline if self._statement_timeout else self.deadline
         self._watchdog = Watchdog(self.core, probed, deadline, interval, local=self.local)
         request, headers = self._with_consistency(), self._attempt_headers(e)
-        self._renew_credential()
         if self._credential:
             request = replace(request, credential=self._credential)
         response = await self.core.open(e, request, headers, self._watchdog)
@@ -291,19 +256,30 @@ class Call:
             raise
         return response
 
-    def _renew_credential(self) -> None:
-        """Choose the credential of the next attempt.
+    def _note_refusal(self, error: Union[Error, OSError]) -> bool:
+        """Report whether an error refuses the call's credential, and count such errors."""
+        if not isinstance(error, Error) or not self._credential:
+            return False
+        forbidden = error.status == 403 and error.code == "forbidden"
+        refused = error.status == 401 or forbidden and self.request.has_sql_call()
+        self._refusals = self._refusals + 1 if refused else 0
+        return refused
 
-        A write that may have taken effect is retried only with the same subject and permissions,
-        because it could otherwise take effect twice. It keeps its credential if the token function
-        fails, because that error would hide the unknown outcome.
-        """
-        if not self._unknown:
-            self._credential = self.options.credential()
-            return
-        fresh = try_current(self.options.api_key)
-        if fresh and bearer(fresh) == bearer(self._credential):
-            self._credential = fresh
+    def _may_renew(self) -> bool:
+        return self._refusals <= MAX_REPLACEMENTS
+
+    async def _after_refusal(self) -> str:
+        """Report the refused credential, and return a fresh credential or an empty string."""
+        return self._user.after_refusal(self._credential, self._may_renew())
+
+    def _adopt(self, fresh: str) -> bool:
+        """Replace the refused credential if `fresh` has the same user, and report the decision."""
+        writes = self.request.kind is not Kind.READ and self.request.has_sql_call()
+        if not may_replace(self._credential, fresh, writing_call=writes, unknown=self._unknown):
+            return False
+        self._credential = fresh
+        self._user.adopt(fresh)
+        return True
 
     async def check(self, e: Endpoint, response: Response) -> None:
         """Record the offset and the node of a response, and raise its error, if any."""

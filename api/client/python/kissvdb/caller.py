@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from contextlib import suppress
+from copy import copy
 from typing import (
     Any,
     AsyncGenerator,
@@ -16,24 +17,36 @@ from typing import (
     TypeVar,
 )
 
-from .call import Call, Options
+from .call import Call
 from .combine import combine
 from .core import Core
 from .errors import Error
 from .http import split
+from .options import Options
 from .request import Request
 from .transport import iterate, run
 
 T = TypeVar("T")
+C = TypeVar("C", bound="BaseCaller")
 
 UNDO_TIMEOUT = 5.0  # how long a cancellation waits for a write that it must undo
 
 
-class AsyncCaller:
-    """Runs the calls of an asyncio client."""
+class BaseCaller:
+    """Holds what all calls of an object need."""
 
     def __init__(self, core: Core, options: Options) -> None:
         self._core, self._options = core, options
+
+    def _keep_user(self: C) -> C:
+        """Return a copy whose calls all act for the current user."""
+        kept = copy(self)
+        kept._options = self._options.keep_user()
+        return kept
+
+
+class AsyncCaller(BaseCaller):
+    """Runs the calls of an asyncio client."""
 
     async def _do(self, request: Request) -> Any:
         """Send a request and return the decoded response."""
@@ -70,11 +83,8 @@ class AsyncCaller:
         return self._each(Call(self._core, self._options, request).parts())
 
 
-class Caller:
+class Caller(BaseCaller):
     """Runs the calls of a blocking client."""
-
-    def __init__(self, core: Core, options: Options) -> None:
-        self._core, self._options = core, options
 
     def _do(self, request: Request) -> Any:
         """Send a request and return the decoded response."""

@@ -9,10 +9,11 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Awaitable, Callable, Dict, Optional, Protocol
 
-from .call import Call, Options, log
+from .call import Call, log
 from .core import Core
 from .errors import AccessDenied, Conflict, Error, InvalidRequest, UnknownOutcome
 from .models import TTL, Document, Filter, encode, read_documents, store_time, update_members
+from .options import Options
 from .request import path, write_request
 from .transport import Signal
 

@@ -10,12 +10,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Dict, Optional
 
-from .call import Call, Options, new_key, proxy_refused
+from .call import Call, new_key, proxy_refused
 from .combiner import SEND_ALONE, Group, Results
 from .core import Core, NotConnected
+from .credential import User
 from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .http import Response
 from .nodes import Endpoint
+from .options import Options
 from .request import Kind, Request
 
 MAX_ELEMENT = 8000  # the size in bytes above which a call is sent in its own request
@@ -43,12 +45,13 @@ async def combine(core: Core, options: Options, request: Request) -> Any:
         return await _send_alone(core, options, request)
     send = partial(_send_group, core, options, request.kind)
     stray = partial(core.strays.add, request)
+    user = options.user()
     try:
-        result = await combiner.join(core.net, element, options.api_key, send, stray)
+        result = await combiner.join(core.net, element, user, send, stray)
     except Error as error:
         raise copy(error) from error.__cause__  # The copy gives each caller its own traceback.
     if result is SEND_ALONE:
-        return await _send_alone(core, options, request)
+        return await _send_alone(core, options, request, user)
     if isinstance(result, Call):
         raise result.not_found("document" if request.path.startswith("/v1/doc/") else "key")
     return result
@@ -62,8 +65,10 @@ def _may_share(options: Options, request: Request) -> bool:
     return not sys.is_finalizing()
 
 
-async def _send_alone(core: Core, options: Options, request: Request) -> Any:
-    return json.loads(await Call(core, options, request).read())
+async def _send_alone(
+    core: Core, options: Options, request: Request, user: Optional[User] = None
+) -> Any:
+    return json.loads(await Call(core, options, request, user).read())
 
 
 def _element(request: Request) -> bytes:
@@ -86,12 +91,13 @@ class GroupCall(Call):
     def __init__(self, core: Core, options: Options, kind: Kind, group: Group) -> None:
         reads = kind is Kind.READ
         at = "/v1/state/batch_get" if reads else "/v1/tx"
-        shared = replace(options, api_key=lambda: group.credential.value)
+        shared = replace(options, api_key=group.credential.value)
         super().__init__(core, shared, Request("POST", at, kind=kind))
         self.combiner = options.reads if reads else options.writes
         self.elements: Dict[object, bytes] = {}  #: the encoded form of each call in the request
         self._group = group
-        self._renews = callable(options.api_key)
+        self._credential = group.credential.value
+        self._callers_serve = options.user().handles_refusals()
         # This is set once an attempt may have taken effect. Retries must then repeat the request
         # unchanged.
         self._fixed = False
@@ -103,9 +109,13 @@ class GroupCall(Call):
         self._fixed = self._fixed or response.resent
         await super().check(e, response)
 
+    async def _after_refusal(self) -> str:
+        if not self._callers_serve or not self._group.elements:
+            return ""
+        left = self.deadline - time.monotonic()
+        return await self._group.credential.after_refusal(self._credential, self._may_renew(), left)
+
     async def _attempt(self, e: Endpoint) -> bytes:
-        if self._renews and self.attempts > 1 and self._group.elements:
-            await self._group.credential.renew(self.deadline - time.monotonic())
         if not self._fixed:
             self._offer()
         if not self._group.elements:
@@ -173,4 +183,6 @@ def _refusal_of_group(error: Error) -> Optional[Error]:
         if isinstance(cause, Error) and cause.code == "forbidden" and cause.operation is not None:
             return cause
         return None
+    if error.status == 401 and error.node:
+        return None  # The calls share their token, and the group has already tried to replace it.
     return None if isinstance(error, Unavailable) and error.status != 507 else error

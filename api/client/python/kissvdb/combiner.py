@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any, Awaitable, Callable, Coroutine, Dict, Optional
 
-from .credential import APIKey, SharedCredential, current
+from .credential import SharedCredential, User
 from .process import CannotStart, ForkSafe
 from .transport import Net, Signal
 
@@ -78,7 +78,7 @@ class Combiner(ForkSafe):
         self,
         net: Net,
         element: bytes,
-        api_key: APIKey,
+        user: User,
         send: SendGroup,
         stray: Callable[[Signal], None],
     ) -> Any:
@@ -88,7 +88,7 @@ class Combiner(ForkSafe):
         and may still take effect, `stray` is called with a signal for the end of that request. The
         request itself is canceled when its last call is removed.
         """
-        call, credential = object(), current(api_key)
+        call, credential = object(), user.credential()
         with self._lock:
             if not self._open or self._open.context != net.context():
                 try:
@@ -101,8 +101,8 @@ class Combiner(ForkSafe):
             group.elements[call] = element
             self._send_if_due()
         try:
-            if callable(api_key):
-                await group.credential.serve(api_key)
+            if user.handles_refusals():
+                await group.credential.serve(user)
             return (await group.job.result())[call]
         except BaseException:
             self._leave(group, call, stray)

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-import json
+import inspect
+import logging
 import threading
-from base64 import urlsafe_b64decode
-from typing import Callable, Union
+from typing import Callable, Optional, Union
 
 from .transport import Net
 
 APIKey = Union[str, Callable[[], str]]  #: an API key, a token, or a function that returns a token
+OnRefused = Callable[[str], object]  #: a function that receives a refused token
+
+MAX_REPLACEMENTS = 2  # how often in a row a call replaces a refused token
+
+log = logging.getLogger("kissvdb")
 
 
 def current(api_key: APIKey) -> str:
-    """Return the credential for the next request. It may depend on the calling thread or task."""
+    """Return the credential for the next call. It may depend on the calling thread or task."""
     return api_key() if callable(api_key) else api_key
 
 
@@ -25,56 +30,85 @@ def try_current(api_key: APIKey) -> str:
         return ""
 
 
-def is_token(text: str) -> bool:
-    """Report whether a string has the form of a JSON Web Token."""
-    try:
-        header, _, _ = text.split(".")
-        return "alg" in json.loads(urlsafe_b64decode(header + "=="))
-    except (ValueError, TypeError):
-        return False
+def check_on_refused(on_refused: object) -> None:
+    """Raise TypeError unless the argument is None or a function that the client can call."""
+    if on_refused is None:
+        return
+    if not callable(on_refused) or inspect.iscoroutinefunction(on_refused):
+        raise TypeError("on_refused must be a function that takes the token, and cannot be async")
 
 
-def bearer(credential: str) -> object:
-    """Return a value that is equal for credentials with the same subject and permissions."""
-    try:
-        claims = json.loads(urlsafe_b64decode(credential.split(".")[1] + "=="))
-        return [claims.get(name) for name in ("sub", "read", "write", "rules")]
-    except (IndexError, ValueError, AttributeError):
-        return None  # All API keys count as the same identity.
+class User:
+    """The user for whom one or more calls act, represented by that user's latest credential."""
+
+    def __init__(self, api_key: APIKey, on_refused: Optional[OnRefused]) -> None:
+        self._api_key, self._on_refused = api_key, on_refused
+        self._credential: Optional[str] = None
+
+    def credential(self) -> str:
+        """Return the credential. Only the first successful call asks the token function."""
+        if self._credential is None:
+            self._credential = current(self._api_key) or ""
+        return self._credential
+
+    def handles_refusals(self) -> bool:
+        """Report whether `after_refusal` has a function of the program to call."""
+        return callable(self._api_key) or self._on_refused is not None
+
+    def adopt(self, credential: str) -> None:
+        """Use another credential from now on."""
+        self._credential = credential
+
+    def after_refusal(self, refused: str, renew: bool) -> str:
+        """Report a refused credential. With `renew`, return the program's current credential.
+
+        The result is empty if there is no such credential. Errors of the program's functions are
+        only logged, because they would hide an unknown outcome.
+        """
+        try:
+            if self._on_refused:
+                self._on_refused(refused)
+        except Exception:
+            log.exception("on_refused failed")
+        try:
+            return current(self._api_key) if renew else ""
+        except Exception as error:
+            log.warning("a refused token was not replaced: the token function failed: %r", error)
+            return ""
 
 
 class SharedCredential:
-    """The credential of a shared request.
+    """The credential with which all calls of a shared request have begun.
 
-    The waiting callers renew it, because a token may depend on the caller's thread or task. A new
-    token must have the same subject and permissions. Any other token has a different namespace of
-    idempotency keys, so a write retried with it could take effect twice.
+    A waiting caller handles its refusal, because a token may depend on the caller's thread or task.
     """
 
     def __init__(self, net: Net, value: str) -> None:
         self.value = value
         self._lock = threading.Lock()
-        self._wanted, self._renewed = net.signal(), net.signal()
+        self._wanted, self._answered = net.signal(), net.signal()
+        self._question = ("", False)
+        self._answer = ""
         self._closed = False
 
-    async def renew(self, timeout: float) -> None:
-        """Wait until a caller in `serve` has called its token function."""
-        self._renewed.clear()
+    async def after_refusal(self, refused: str, renew: bool, timeout: float) -> str:
+        """Let a caller in `serve` run `User.after_refusal`, and return the result."""
+        self._question, self._answer = (refused, renew), ""
+        self._answered.clear()
         self._wanted.set()
-        await self._renewed.wait(timeout)
+        await self._answered.wait(timeout)
+        return self._answer
 
-    async def serve(self, token: Callable[[], str]) -> None:
-        """Answer requests for a renewal until `close` is called."""
+    async def serve(self, user: User) -> None:
+        """Handle refusals until `close` is called."""
         while not self._closed:
             await self._wanted.wait(float("inf"))
             if not self._take_request():
                 continue
             try:
-                fresh = token()
-                if bearer(fresh) == bearer(self.value):
-                    self.value = fresh
+                self._answer = user.after_refusal(*self._question)
             finally:
-                self._renewed.set()
+                self._answered.set()
 
     def close(self) -> None:
         with self._lock:

@@ -6,10 +6,11 @@ import json
 import sys
 from typing import Any, AsyncGenerator, Dict, Optional
 
-from .call import Call, Options
+from .call import Call
 from .core import Core
 from .errors import Error, InvalidRequest, NotFound
 from .models import Filter, encode, omit_none
+from .options import Options
 from .request import read_request
 
 
@@ -20,6 +21,7 @@ async def find_pages(
     left = sys.maxsize if limit is None else limit
     if left < 0:
         raise InvalidRequest("invalid_argument", "limit is negative")
+    options = options.keep_user()
     while left > 0:
         page = await _fetch(core, options, at, {**query, "limit": min(left, options.page_size)})
         yield page[member]

@@ -6,9 +6,10 @@ import time
 from contextlib import contextmanager
 from typing import Any, Dict, Iterator, List, Optional
 
-from .call import FOREVER, MAX_BACKOFF, Options, uuid7
+from .call import FOREVER, MAX_BACKOFF, uuid7
 from .core import Core
 from .models import TTL, View, literal, store_time
+from .options import Options
 from .process import ForkSafe
 from .stream import selection
 from .transport import Signal

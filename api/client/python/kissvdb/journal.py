@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import List, Mapping, Tuple
 
-from .call import Call, Options
+from .call import Call
 from .core import Core
 from .errors import Error, new_error
+from .options import Options
 from .request import SQLCall, write_request
 
 #: The prefix that a node adds to a transaction id if it agrees to use drafts. A commit that uses

@@ -9,10 +9,11 @@ import time
 from dataclasses import replace
 from typing import Any, Optional, Protocol
 
-from .call import Call, Options, log
+from .call import Call, log
 from .core import Core
 from .errors import AccessDenied, Error, InvalidRequest, NotFound
 from .models import View, encode, milliseconds
+from .options import Options
 from .request import Request, document_key, path, read_request, write_request
 from .stream import selection
 from .watch import Watch

@@ -5,9 +5,10 @@ from __future__ import annotations
 import time
 from typing import Any, AsyncGenerator, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar
 
-from .call import STALE_WAIT_MS, Options, response_error
+from .call import STALE_WAIT_MS, response_error
 from .core import Core
 from .models import Live, LiveResults, Params, Query, Rows, encode, read_rows, statement
+from .options import Options
 from .reconnect import LIVE_PATH
 from .request import Request, read_request
 from .subscription import Feed, Reopen, subscribe

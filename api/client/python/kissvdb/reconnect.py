@@ -7,11 +7,12 @@ import time
 from dataclasses import replace
 from typing import List, Optional, Tuple, Union
 
-from .call import FOREVER, MAX_BACKOFF, Call, Options, doubling
+from .call import FOREVER, MAX_BACKOFF, Call, doubling
 from .core import Core
 from .errors import Error, NotFound
 from .http import Response
 from .nodes import Destination, Endpoint, is_stale
+from .options import Options
 from .request import Request
 from .stale import StaleNode
 
@@ -36,6 +37,7 @@ class StreamCall(Call):
         # If a rate limit or a missing token keeps the stream from opening, give up at this time.
         self._open_by = time.monotonic() + options.timeout
         self._connected = False  # whether any node has accepted the stream
+        self._replaced = False  # whether the last attempt has ended with a replaced token
         self._picked_at = 0.0  # when the last attempt began
         self._stale = False  # whether the node was stale when it accepted the last attempt
         self._pauses = 0  # the number of consecutive pauses
@@ -53,8 +55,12 @@ class StreamCall(Call):
         An error of the token function never ends a stream that has been open. Before that, only
         network errors are retried, so that a mistake in the function shows at once.
         """
+        if self._connected and not self._replaced:
+            self._user = self.options.user()
+        self._replaced = False
         try:
-            return self.options.credential()
+            self._credential = self._user.credential()
+            return self._credential
         except Exception as error:
             temporary = isinstance(error, OSError) and time.monotonic() < self._open_by
             if not self._connected and not temporary:
@@ -71,6 +77,7 @@ class StreamCall(Call):
 
     async def check(self, e: Endpoint, response: Response) -> None:
         await super().check(e, response)
+        self._refusals = 0
         self._connected, self._stale = True, is_stale(response.headers)
         self.deadline, self._candidates, self._unsupported_since = FOREVER, None, FOREVER
 
@@ -86,6 +93,9 @@ class StreamCall(Call):
 
         `advanced` says whether the failed attempt has delivered events.
         """
+        if self._note_refusal(error) and await self._replace_token():
+            self.reopen()
+            return
         if isinstance(error, NotFound) and self.request.path == LIVE_PATH:
             await self._seek_live_queries(e)
             return
@@ -107,6 +117,26 @@ class StreamCall(Call):
             return
         self._pauses = 0
         await self.core.net.sleep(self.retry_delay(e, healthy, error))
+
+    async def _replace_token(self) -> bool:
+        """Handle the refusal of the stream's token, and report whether to connect again.
+
+        Unlike other calls, a stream that has been open outlasts a missing token, and accepts the
+        token of any user.
+        """
+        fresh = await self._after_refusal()
+        if not self._may_renew():
+            return False
+        if self._connected and not fresh:
+            self._refusals -= 1  # Nothing was replaced.
+            await self._pause()
+            return True
+        if self._connected and not self.options.kept_user:
+            self._user.adopt(fresh)
+            self._replaced = fresh != self._credential
+        else:
+            self._replaced = self._adopt(fresh)
+        return self._replaced
 
     async def _seek_live_queries(self, e: Endpoint) -> None:
         """Prepare the next attempt after `e` has lacked the route, or raise once all nodes have.

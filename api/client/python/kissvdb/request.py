@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from dataclasses import dataclass, field
 from enum import Enum
@@ -71,11 +72,23 @@ class Request:
     strict: bool = True  #: whether the node should refuse unknown parameters and fields
     #: Disables retries after `overloaded`, because the caller has a fallback.
     tentative: bool = False
+    #: Whether an earlier call with the same idempotency key may have taken effect.
+    in_doubt: bool = False
     credential: str = field(default="", repr=False)  #: the API key or token of one attempt
     sql: Optional[SQLCall] = None
     #: If set, the call may be combined with other calls. The value is the key of a read, or the
     #: transaction operation of a write without its body.
     shares: Union[str, Mapping[str, Any], None] = None
+
+    def has_sql_call(self) -> bool:
+        """Report whether a statement is a CALL. Parsing the request covers `Client.call` too."""
+        if not self.path.startswith("/v1/sql/"):
+            return False
+        try:
+            body = json.loads(self.body or b"")
+            return any(s["sql"].startswith("CALL ") for s in body.get("statements") or [body])
+        except (ValueError, LookupError, TypeError, AttributeError):
+            return False
 
     def statement_timeout(self, wanted: float) -> float:
         """Return the timeout to send, or 0. It never shortens a transaction's lifetime."""

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import json
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import Any, Dict, Mapping, Optional
+from typing import Any, Dict, Iterator, Mapping, Optional
 
-from .call import Call, Options, new_key
+from .call import Call, new_key
 from .core import Core
 from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .journal import DRAFTS_MARK, Journal
 from .models import TTL, encode, milliseconds, omit_none
+from .options import Options
 from .process import CannotStart
 from .request import TRANSACTION_LIFETIME, Request, SQLCall, read_request, write_request
 
@@ -30,6 +31,16 @@ class Statements:
         self.busy_timeout: Optional[float] = None  #: how many seconds to wait for the write lock
         self._core, self._options = core, options
         self._members = {"rows": "arrays", **members}  # the fields added to every statement
+
+    @contextmanager
+    def using(self, options: Options) -> Iterator[None]:
+        """Send the statements of a block with other options."""
+        before = self._options
+        self._options = options
+        try:
+            yield
+        finally:
+            self._options = before
 
     def lock_wait(self) -> float:
         """Return how many seconds a write waits for the lock at most."""
@@ -51,7 +62,8 @@ class Statements:
 
     async def execute(self, body: Mapping[str, Any]) -> Any:
         """Return the decoded response to a write."""
-        return await self._write("exec", {**body, **self._members}, self._options)
+        request = _write_request("exec", {**body, **self._members})
+        return json.loads(await self._send(request, self._options))
 
     async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
         """Begin a transaction. If the call is canceled, the transaction is rolled back."""
@@ -62,16 +74,14 @@ class Statements:
         request = replace(request, sql=sql)
         if self._options.drafts:
             request = replace(request, headers={"Kiss-Drafts": "allow"})
-        options = replace(self._options, consistency="linearizable", in_transaction=True)
+        options = self._options.keep_user()
+        options = replace(options, consistency="linearizable", in_transaction=True)
         id = await _begin(Call(self._core, options, request))
         members = {**self._members, "transaction": id}
         transaction = TransactionStatements(self._core, options, **members)
         transaction.busy_timeout, transaction._mode = self.busy_timeout, mode
         transaction._journal.note(sql.answer, b"")
         return transaction
-
-    async def _write(self, route: str, body: Mapping[str, Any], options: Options) -> Any:
-        return json.loads(await self._send(_write_request(route, body), options))
 
     async def _send(self, request: Request, options: Options) -> bytes:
         request = replace(request, sql=SQLCall(self.busy_timeout))
@@ -86,6 +96,7 @@ class TransactionStatements(Statements):
         self._id = members["transaction"]
         self._mode = "immediate"
         self._commit_key = ""
+        self._commit_in_doubt = False  # whether the last commit may have taken effect
         self._unanswered = 0  # the number of writes whose outcome is unknown
         self._journal = Journal(core, options, self._id)
         self._turn = core.net.mutex()
@@ -143,7 +154,14 @@ class TransactionStatements(Statements):
         options = replace(self._options, key=self._commit_key)
         # Remove DRAFTS_MARK from the id. With the prefix, a node refuses a commit that names no
         # statement position, and a transaction that has not written has none.
-        await self._write("commit", {"transaction": self._id.removeprefix(DRAFTS_MARK)}, options)
+        request = _write_request("commit", {"transaction": self._id.removeprefix(DRAFTS_MARK)})
+        request = replace(request, in_doubt=self._commit_in_doubt)
+        self._commit_in_doubt = True
+        try:
+            await self._send(request, options)
+        except Error as error:
+            self._commit_in_doubt = isinstance(error, UnknownOutcome)
+            raise
 
     async def rollback(self) -> None:
         """Roll back. It does not fail, because a transaction that is abandoned times out."""

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import json
 import time
-from base64 import urlsafe_b64decode
 from typing import Any, AsyncGenerator, Dict, List, Mapping, Optional, Sequence, Union
 
-from .call import FOREVER, Options
+from .call import FOREVER
 from .core import CHECK_INTERVAL, Core
 from .models import Event, Filter, Sort, View, encode, from_unix_ms, omit_none
+from .options import Options
 from .request import Request, as_text
 from .subscription import Feed, Reopen, Stop, subscribe
+from .tokens import grants
 
 Offset = Union[int, str]  # "now" and "oldest" are offsets, too
 
@@ -189,18 +189,6 @@ class Cursor(Feed[Event]):
 def restored_from(cluster: str, parent: str) -> bool:
     """Report whether `cluster` was restored from `parent`, and so embeds part of its id."""
     return len(cluster) == 32 and parent.startswith(cluster[10:18])
-
-
-def grants(credential: str) -> Any:
-    """Return a value that is equal for credentials that grant the same access.
-
-    For a token, these are its claims, except those that a renewal changes.
-    """
-    try:
-        claims = json.loads(urlsafe_b64decode(credential.split(".")[1] + "=="))
-        return {name: claims[name] for name in claims.keys() - {"exp", "iat", "nbf", "jti"}}
-    except (IndexError, ValueError, AttributeError):
-        return credential
 
 
 async def view(

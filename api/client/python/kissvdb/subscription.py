@@ -6,21 +6,21 @@ import json
 import threading
 from abc import ABC, abstractmethod
 from dataclasses import replace
-from typing import Any, AsyncGenerator, Dict, Generic, Mapping, Optional, Tuple, TypeVar
+from typing import Any, AsyncGenerator, Dict, Generic, Mapping, Optional, TypeVar
 
-from .call import FOREVER, Options
+from .call import FOREVER
 from .core import LONG_CHECK_INTERVAL, Core, DeadlineExceeded, Watchdog
 from .errors import AccessDenied, Error
-from .http import Connection, split
+from .http import Connection
 from .nodes import Destination
+from .options import Options
 from .reconnect import StreamCall
 from .request import Request
+from .sse import frames
 
 T = TypeVar("T")
 
 IDLE_TIMEOUT = 25.0  # nodes send a keepalive every 15 s
-
-Frame = Tuple[str, Optional[int], Dict[str, Any]]  # type, id and data
 
 
 class Reopen(Exception):
@@ -93,12 +93,14 @@ async def subscribe(
                 stop.attach(response.connection)
                 await call.check(e, response)
                 feed.opened(response.headers, credential)
-                async for kind, id, data in frames(split(response.parts())):
+                async for kind, id, data in frames(response.parts()):
                     if kind == "expired" and callable(options.api_key):
                         raise Reopen
                     if kind == "expired":
                         raise AccessDenied("unauthorized", "the token has expired")
-                    item = feed.advance(kind, id, data)
+                    if id is None and not data.lstrip().startswith(b"{"):
+                        continue  # No node sends such an event, but a proxy may, as a keepalive.
+                    item = feed.advance(kind, id, json.loads(data))
                     if item is not None:
                         yield item
                         feed.consumed()
@@ -113,20 +115,3 @@ async def subscribe(
             if core.closed or stop.requested:
                 return
             await call.recover(e, healthy, error, advanced=feed.at != start)
-
-
-async def frames(lines: AsyncGenerator[bytes, None]) -> AsyncGenerator[Frame, None]:
-    """Parse server-sent events."""
-    kind, id, data = "", None, b""
-    async for line in lines:
-        name, _, value = line.partition(b":")
-        value = value[1:] if value.startswith(b" ") else value
-        if name == b"event":
-            kind = value.decode()
-        elif name == b"id":
-            id = int(value) if value else None
-        elif name == b"data":
-            data += value
-        elif not line and (kind or data):
-            yield kind, id, json.loads(data)
-            kind, id, data = "", None, b""

@@ -16,7 +16,7 @@ from typing import (
     TypeVar,
 )
 
-from .call import Call, Options
+from .call import Call
 from .claim import Claim, Claimed
 from .core import Core
 from .errors import Conflict
@@ -44,6 +44,7 @@ from .models import (
     statement,
     update_members,
 )
+from .options import Options
 from .request import with_names, write_request
 
 T = TypeVar("T")

@@ -7,10 +7,11 @@ import time
 from dataclasses import replace
 from typing import Any, Callable, Dict, Optional, Sequence, Tuple
 
-from .call import Call, Options
+from .call import Call
 from .core import Core
 from .errors import Conflict, Error, InvalidRequest, NotFound
 from .models import TTL, exact_fraction, milliseconds
+from .options import Options
 from .request import Request, read_request
 
 Write = Callable[..., Request]
@@ -30,6 +31,7 @@ async def update(
 
     The item is read at the first of `paths` that the node accepts.
     """
+    options = options.keep_user()
     while True:
         old = await _read(core, options, paths)
         value = change(old.get("value", old.get("doc", default)))

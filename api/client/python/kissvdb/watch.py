@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Callable, Dict, Optional
 
-from .call import Options
 from .core import Core
 from .errors import Unavailable
 from .models import View
+from .options import Options
 from .stream import view
 from .subscription import Stop
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from typing import Any, AsyncIterator, Callable, List, Literal, Mapping, Optional, Sequence
 
-from ..call import Options
 from ..caller import AsyncCaller
 from ..core import Core
 from ..delete import delete_matching
@@ -24,6 +23,7 @@ from ..models import (
     read_item,
     update_members,
 )
+from ..options import Options
 from ..request import (
     Request,
     as_name,

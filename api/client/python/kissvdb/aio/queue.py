@@ -6,8 +6,9 @@ import time
 from contextlib import suppress
 from functools import partial
 from typing import Any, Awaitable, Callable, Optional
+from weakref import WeakValueDictionary
 
-from ..call import Options, deadline_after, log
+from ..call import deadline_after, log
 from ..caller import AsyncCaller
 from ..claim import DUE, UNCLAIMABLE, Claim, Jobs, claim_update, due_after
 from ..core import Core
@@ -15,6 +16,8 @@ from ..errors import Conflict, Error, InvalidRequest
 from ..jobs import Waiters, new_job, new_job_id
 from ..lease import MIN_TTL
 from ..models import TTL, Document, milliseconds, seconds
+from ..options import Options
+from ..tokens import user_key
 from ..transaction import Transaction
 from .documents import AsyncDocuments
 
@@ -34,7 +37,13 @@ class AsyncQueue(AsyncCaller):
         self.name, self.max_attempts = name, max_attempts
         self._documents = AsyncDocuments(core, options, name)
         self._jobs = Jobs(core, options, name, max_attempts)
-        self._waiters = Waiters(core, options, name)
+        # Each user has separate waiters, because another user may see other jobs.
+        self._waiters: WeakValueDictionary[str, Waiters] = WeakValueDictionary()
+
+    def _keep_user(self) -> AsyncQueue:
+        kept = super()._keep_user()
+        kept._jobs = Jobs(self._core, kept._options, self.name, self.max_attempts)
+        return kept
 
     async def push(self, payload: Any, *, delay: TTL = 0) -> str:
         """Add a job that is due after `delay` seconds, and return its id.
@@ -59,11 +68,14 @@ class AsyncQueue(AsyncCaller):
         self._options.refuse_key("a claim")
         _check_timeout(timeout)
         deadline = deadline_after(wait)
-        job = await self._take(lambda: self._run(self._jobs.claim(timeout)))
+        queue = self._keep_user()
+        job = await queue._take(lambda: self._run(queue._jobs.claim(timeout)))
         if job is None and time.monotonic() < deadline:
-            with self._waiters.join() as signal:
-                while job is None and await self._run(self._waiters.wait(signal, deadline)):
-                    job = await self._take(lambda: self._run(self._jobs.claim(timeout)))
+            user = user_key(queue._options.user().credential())
+            waiters = self._waiters.setdefault(user, Waiters(self._core, queue._options, self.name))
+            with waiters.join() as signal:
+                while job is None and await self._run(waiters.wait(signal, deadline)):
+                    job = await queue._take(lambda: self._run(queue._jobs.claim(timeout)))
         return job
 
     async def _take(self, claim: Callable[[], Awaitable[Optional[Document]]]) -> Optional[AsyncJob]:
@@ -95,17 +107,18 @@ class AsyncQueue(AsyncCaller):
         if not seconds(timeout) >= MIN_TTL:
             message = f"the timeout of a worker must be at least {MIN_TTL} s"
             raise InvalidRequest("invalid_argument", message)
-        job = await self.try_claim(timeout, wait=wait)
+        queue = self._keep_user()
+        job = await queue.try_claim(timeout, wait=wait)
         while job:
             following = None
             try:
                 if await self._handle(job, timeout, handle):
-                    following = await self._take(partial(self._advance, job, timeout))
+                    following = await queue._take(partial(queue._advance, job, timeout))
             except Conflict as error:
                 if error.code != "claim_lost":
                     raise
                 log.warning("%s", error.message)
-            job = following or await self.try_claim(timeout, wait=wait)
+            job = following or await queue.try_claim(timeout, wait=wait)
 
     async def _handle(
         self, job: AsyncJob, timeout: TTL, handle: Callable[[AsyncJob], Awaitable[object]]

@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import asynccontextmanager
 from typing import Any, AsyncIterator, Mapping, Optional
 
-from ..call import Options
 from ..caller import AsyncCaller
 from ..core import Core
 from ..models import Params, Result, Rows, read_result, read_rows, statement
+from ..options import Options
 from ..sql import TransactionStatements
 
 

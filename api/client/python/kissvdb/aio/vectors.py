@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import Any, AsyncIterator, Iterable, List, Literal, Mapping, Optional
 
 from ..batch import write_batch
-from ..call import Options
 from ..caller import AsyncCaller
 from ..core import Core
 from ..delete import delete_matching
@@ -27,6 +26,7 @@ from ..models import (
     read_hits,
     read_point,
 )
+from ..options import Options
 from ..request import as_name, as_text, path, read_request, write_request
 
 
@@ -47,12 +47,13 @@ class AsyncVectors(AsyncCaller):
         `exist_ok`, an existing collection is accepted if it has the same dimension and metric.
         """
         body = encode({"dim": dim, "metric": metric})
+        kept = self._keep_user()
         try:
-            await self._do(write_request("POST", path("vector", self._name), body))
+            await kept._do(write_request("POST", path("vector", self._name), body))
         except Conflict as error:
             if not exist_ok:
                 raise
-            fresh = replace(self._options, consistency="linearizable")
+            fresh = replace(kept._options, consistency="linearizable")
             existing = await AsyncVectors(self._core, fresh, self._name).describe()
             if (existing.dim, existing.metric) != (dim, metric):
                 error.message = (

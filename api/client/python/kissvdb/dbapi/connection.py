@@ -39,6 +39,7 @@ class Connection:
         endpoints: Union[str, Sequence[str], Client],
         api_key: Union[str, Callable[[], str]] = "",
         *,
+        on_refused: Optional[Callable[[str], object]] = None,
         tls: Optional[ssl.SSLContext] = None,
         timeout: Optional[float] = None,
         transaction_timeout: Optional[TTL] = None,
@@ -62,7 +63,8 @@ class Connection:
         of all connections. The other arguments work as in sqlite3, except that `check_same_thread`
         and `cached_statements` have no effect.
 
-        `statement_timeout` works as in `Client.using`, but is in milliseconds.
+        `statement_timeout` works as in `Client.using`, but is in milliseconds. `on_refused` works
+        as in `Client`.
         """
         if not isinstance(api_key, str) and not callable(api_key):
             raise TypeError("the second argument is the API key; pass the others by name")
@@ -72,7 +74,7 @@ class Connection:
             raise ValueError("busy_timeout is a number of milliseconds, and cannot be negative")
         shared = isinstance(endpoints, Client)
         client = endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
-        client = client.using(timeout=timeout, consistency=consistency)
+        client = client.using(timeout=timeout, consistency=consistency, on_refused=on_refused)
         if statement_timeout is not None:
             client = client.using(statement_timeout=statement_timeout / 1000)
         if api_key:
@@ -82,6 +84,7 @@ class Connection:
         options = replace(client._options, drafts=drafts and client._options.drafts)
         statements = Statements(client._core, options, infinity="numbers")
         statements.busy_timeout = None if busy_timeout is None else busy_timeout / 1000
+        self._options, self._statements = options, statements
         self._session = Session(statements, transaction_timeout)
         self._functions = Functions()
         self._lock = threading.RLock()
@@ -107,6 +110,13 @@ class Connection:
                 raise translate(error) from error
             finally:
                 self._session.calls -= 1
+
+    @contextmanager
+    def _use_for_one_user(self) -> Iterator[Session]:
+        """Like `_use`, for a call that may take several requests. They act for the current user."""
+        options = self._options.keep_user()
+        with self._use() as session, self._statements.using(options):
+            yield session
 
     @property
     def isolation_level(self) -> Optional[str]:

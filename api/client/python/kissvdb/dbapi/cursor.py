@@ -112,7 +112,7 @@ class Cursor:
         """Discard the last result, and yield the session."""
         self._check()
         self.description, self.rowcount, self._rows = None, -1, iter(())
-        with self.connection._use() as session:
+        with self.connection._use_for_one_user() as session:
             yield session
 
     def execute(self, sql: str, parameters: Any = ()) -> Cursor:

@@ -21,10 +21,9 @@ from typing import (
     Union,
 )
 
-from ..call import Options, Session
 from ..caller import Caller
 from ..core import Core
-from ..credential import is_token
+from ..credential import check_on_refused
 from ..errors import Error, new_error
 from ..live import live, live_all
 from ..models import (
@@ -60,6 +59,7 @@ from ..models import (
     statement,
 )
 from ..nodes import Endpoint
+from ..options import Options, Session
 from ..request import (
     MAX_STATEMENT_TIMEOUT,
     Kind,
@@ -72,6 +72,7 @@ from ..request import (
 )
 from ..sql import Statements
 from ..stream import Offset, selection, stream, view
+from ..tokens import is_token
 from ..transaction import Transaction
 from ..transport import BlockingNet
 from ..update import update
@@ -108,14 +109,19 @@ class Client(Caller):
         wait_for_nodes: bool = False,
         combine: bool = True,
         drafts: bool = True,
+        on_refused: Optional[Callable[[str], object]] = None,
     ) -> None:
         """Create a client. It does not connect until the first call.
 
         `endpoints` are URLs of nodes, such as http://10.0.0.1:9917. `api_key` is the API key, a
-        token, or a function that returns the current token and is called for each request.
+        token, or a function that returns the current token and is called when a call begins.
         `timeout` limits a call, with all its retries, in seconds. `tls` sets the trusted
         certificate authorities, by default the system's. `list` and `find` fetch `page_size` items
         per request.
+
+        A call keeps its token until that token is refused with status 401, or with 403 for an SQL
+        CALL. `on_refused` then receives the token, so that the program can drop it from its cache.
+        The call continues if the token function then returns another token of the same user.
 
         Until a node has been reached, a call fails as soon as every endpoint has failed. Set
         `wait_for_nodes` to keep retrying, for a cluster that is still starting.
@@ -123,11 +129,18 @@ class Client(Caller):
         Concurrent gets, puts and deletes share requests, unless `combine` is false. If `drafts` is
         false, each statement of an SQL transaction is replicated before it is answered.
         """
+        check_on_refused(on_refused)
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(BlockingNet(), urls, api_key, tls, wait_for_nodes)
         page_size = min(page_size, 1000)
         options = Options(
-            Session(), timeout, api_key, page_size=page_size, combine=combine, drafts=drafts
+            Session(),
+            timeout,
+            api_key,
+            page_size=page_size,
+            combine=combine,
+            drafts=drafts,
+            on_refused=on_refused,
         )
         super().__init__(core, options)
 
@@ -156,6 +169,7 @@ class Client(Caller):
         node: Optional[str] = None,
         api_key: Union[str, Callable[[], str]] = _SAME_KEY,
         statement_timeout: Optional[TTL] = None,
+        on_refused: Optional[Callable[[str], object]] = None,
     ) -> Client:
         """Return a client with different options that shares this one's connections.
 
@@ -172,6 +186,7 @@ class Client(Caller):
         `node` is the URL to which all requests are sent, without failover.
 
         `api_key` replaces the API key, token or token function. An empty string means none.
+        `on_refused` replaces the function that receives refused tokens.
 
         `statement_timeout` is how many seconds each SQL request may run. It replaces the nodes'
         limits on execution steps, database growth and time; 0 restores these limits. Above five
@@ -187,6 +202,9 @@ class Client(Caller):
         changes = omit_none(
             timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
         )
+        if on_refused is not None:
+            check_on_refused(on_refused)
+            changes["on_refused"] = on_refused
         if statement_timeout is not None:
             changes["statement_timeout"] = seconds(statement_timeout)
             if not 0 <= changes["statement_timeout"] <= MAX_STATEMENT_TIMEOUT:
@@ -306,9 +324,10 @@ class Client(Caller):
 
     def list(self, prefix: str = "") -> Iterator[Item]:
         """Yield the items whose keys start with `prefix`, in byte order of the keys."""
+        client = self._keep_user()
         after = None
         while True:
-            page = self._do(
+            page = client._do(
                 read_request("/v1/state", prefix=prefix, limit=self._options.page_size, after=after)
             )
             for item in page:
@@ -461,9 +480,10 @@ class Client(Caller):
         Each operation sees the effects of those before it. If one is refused, the error's
         `operation` is its index. If the block raises an exception, nothing is sent.
         """
+        options = self._options.keep_user()
         tx = Transaction()
         yield tx
-        self._run(tx._commit(self._core, self._options))
+        self._run(tx._commit(self._core, options))
 
     # Changes
 

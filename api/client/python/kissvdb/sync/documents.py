@@ -6,7 +6,6 @@ from __future__ import annotations
 import re
 from typing import Any, Iterator, Callable, List, Literal, Mapping, Optional, Sequence
 
-from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
@@ -25,6 +24,7 @@ from ..models import (
     read_item,
     update_members,
 )
+from ..options import Options
 from ..request import (
     Request,
     as_name,

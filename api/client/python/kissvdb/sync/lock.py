@@ -6,12 +6,13 @@ from __future__ import annotations
 import time
 from typing import Optional
 
-from ..call import Options, deadline_after
+from ..call import deadline_after
 from ..caller import Caller
 from ..core import Core
 from ..errors import Conflict, InvalidRequest
 from ..lease import MIN_TTL, Lease
 from ..models import TTL, seconds
+from ..options import Options
 
 
 class Lock(Caller):
@@ -59,6 +60,7 @@ class Lock(Caller):
         if self._entered:
             raise RuntimeError("each with statement needs its own call of lock()")
         self._entered, deadline = True, deadline_after(self._timeout)
+        self._options = self._options.keep_user()
         while not self._acquire(deadline):
             if time.monotonic() >= deadline:
                 raise Conflict("locked", f"the lock {self.name!r} was not free in time")

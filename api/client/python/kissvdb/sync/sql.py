@@ -6,10 +6,10 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import Any, Iterator, Mapping, Optional
 
-from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..models import Params, Result, Rows, read_result, read_rows, statement
+from ..options import Options
 from ..sql import TransactionStatements
 
 

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any, Iterator, Iterable, List, Literal, Mapping, Optional
 
 from ..batch import write_batch
-from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
@@ -28,6 +27,7 @@ from ..models import (
     read_hits,
     read_point,
 )
+from ..options import Options
 from ..request import as_name, as_text, path, read_request, write_request
 
 
@@ -48,12 +48,13 @@ class Vectors(Caller):
         `exist_ok`, an existing collection is accepted if it has the same dimension and metric.
         """
         body = encode({"dim": dim, "metric": metric})
+        kept = self._keep_user()
         try:
-            self._do(write_request("POST", path("vector", self._name), body))
+            kept._do(write_request("POST", path("vector", self._name), body))
         except Conflict as error:
             if not exist_ok:
                 raise
-            fresh = replace(self._options, consistency="linearizable")
+            fresh = replace(kept._options, consistency="linearizable")
             existing = Vectors(self._core, fresh, self._name).describe()
             if (existing.dim, existing.metric) != (dim, metric):
                 error.message = (
