@@ -21,42 +21,23 @@ func TestConsoleScript(t *testing.T) {
 	}
 }
 
-// TestJavaScriptLatency runs js/latency.test.js, which checks how the JavaScript client chooses among
-// nearby and distant nodes.
-func TestJavaScriptLatency(t *testing.T) {
+// TestJavaScriptAlone runs the test programs of the JavaScript client that need no cluster.
+func TestJavaScriptAlone(t *testing.T) {
 	t.Parallel()
 	needNode(t)
-	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/latency.test.js").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	for _, name := range []string{"latency", "overload", "patience", "sse", "stale"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			runJavaScript(t, name+".test.js")
+		})
 	}
 }
 
-// TestJavaScriptPatience runs js/patience.test.js, which checks the headers that the JavaScript client
-// sends with long-running SQL statements, and how it retries them.
-func TestJavaScriptPatience(t *testing.T) {
-	t.Parallel()
-	needNode(t)
-	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/patience.test.js").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-// TestJavaScriptOverload runs js/overload.test.js, which checks how the JavaScript client retries calls that
-// overloaded nodes refuse.
-func TestJavaScriptOverload(t *testing.T) {
-	t.Parallel()
-	needNode(t)
-	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/overload.test.js").CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-// TestJavaScriptStale runs js/stale.test.js, which checks how the JavaScript client leaves stale nodes, and
-// what its streams survive.
-func TestJavaScriptStale(t *testing.T) {
-	t.Parallel()
-	needNode(t)
-	if out, err := exec.CommandContext(t.Context(), "node", clientDir+"js/stale.test.js").CombinedOutput(); err != nil {
+// runJavaScript runs a test program of the JavaScript client.
+func runJavaScript(t *testing.T, file string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "node", append([]string{clientDir + "js/" + file}, args...)...)
+	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -22,21 +22,6 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
     match: boolean;
 }[];
 /**
- * A client for KissVDB, for browsers and for Node 18 or later.
- *
- *     const db = new KissVDB(['http://10.0.0.1:9917', 'http://10.0.0.2:9917'], { key });
- *     await db.put('job:1', { state: 'waiting' }, { ttl_ms: 3_600_000 });
- *     const job = await db.get('job:1');
- *
- * Arguments and results have the same form as in the HTTP API, which every node documents at /docs.
- *
- * One endpoint is enough: the client discovers the other nodes from it, and fails over to one of them when its node is
- * lost. Every write carries an idempotency key, so it takes effect once however often it is retried. The client reads
- * its own writes on every node.
- *
- * @module
- */
-/**
  * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
  *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'

@@ -16,6 +16,90 @@
  * @module
  */
 
+// Response bodies that arrive in parts: lines of JSON, and server-sent events.
+
+/** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
+const IDLE_TIMEOUT = 25_000;
+
+const IDLE = new Error('the node was silent for too long');
+
+/** Yields the text of a response as it arrives, without a leading byte order mark. It throws IDLE if no data arrives
+ *  within the idle timeout.
+ *  @type {(response: Response, signal: AbortSignal | undefined, idleTimeout: () => number)
+ *    => AsyncGenerator<string, void>} */
+async function* textOf({ body }, signal, idleTimeout) {
+  const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
+  /** @type {Error | undefined} */ let stopped;
+  const stop = (/** @type {any} */ reason) => {
+    stopped = reason instanceof Error ? reason : signal?.reason;
+    reader.cancel().catch(() => {});
+  };
+  signal?.addEventListener('abort', stop);
+  try {
+    for (;;) {
+      const timer = setTimeout(stop, idleTimeout(), IDLE);
+      const { done, value } = await reader.read().finally(() => clearTimeout(timer));
+      if (stopped) throw stopped;
+      if (done) return;
+      const text = decoder.decode(value, { stream: true });
+      if (text) yield text;
+    }
+  } finally {
+    signal?.removeEventListener('abort', stop);
+    reader.cancel().catch(() => {});
+  }
+}
+
+/** Yields the lines of a text that end with LF.
+ *  @type {(text: AsyncIterable<string>) => AsyncGenerator<string, void>} */
+async function* linesOf(text) {
+  let rest = '';
+  for await (const part of text) {
+    const lines = part.split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop() ?? '';
+    yield* lines;
+  }
+}
+
+/** Replaces CRLF and CR by LF. No part of the text may be empty.
+ *  @type {(text: AsyncIterable<string>) => AsyncGenerator<string, void>} */
+async function* withLineFeeds(text) {
+  let afterCR = false;
+  for await (const part of text) {
+    const start = afterCR && part.startsWith('\n') ? 1 : 0;
+    afterCR = part.endsWith('\r');
+    yield part.slice(start).replace(/\r\n?/g, '\n');
+  }
+}
+
+/** Parses server-sent events into their `event`, `id` and `data`. It skips events that lack a type or data. An id
+ *  belongs only to its own event.
+ *  @type {(text: AsyncIterable<string>) => AsyncGenerator<Record<string, string>, void>} */
+async function* eventsOf(text) {
+  /** @type {Record<string, string>} */ let frame = {};
+  for await (const line of linesOf(withLineFeeds(text))) {
+    const [name, value] = fieldOf(line);
+    if (name === 'data') {
+      frame.data = frame.data === undefined ? value : `${frame.data}\n${value}`;
+    } else if (name === 'event' || name === 'id') {
+      frame[name] = value;
+    } else if (!line) {
+      if (frame.event && frame.data?.trim()) yield frame;
+      frame = {};
+    }
+  }
+}
+
+/** Splits a line of an event into its name and its value.
+ *  @type {(line: string) => [string, string]} */
+function fieldOf(line) {
+  const colon = line.indexOf(':');
+  if (colon < 0) return [line, ''];
+  const start = line[colon + 1] === ' ' ? colon + 2 : colon + 1;
+  return [line.slice(0, colon), line.slice(start)];
+}
+
 // Errors and their codes.
 
 /**
@@ -2759,12 +2843,8 @@ function decodeRows({ columns, types, rows, ...result }) {
   return rows ? { ...result, rows: rows.map(object) } : result;
 }
 
-// Subscriptions to server-sent events, and responses that consist of lines.
+// Subscriptions to server-sent events.
 
-/** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
-const IDLE_TIMEOUT = 25_000;
-
-const IDLE = new Error('the node was silent for too long');
 /** Ends a connection without marking its node as failed. */
 const REOPEN = new Error('the stream must be opened again');
 
@@ -2794,7 +2874,7 @@ async function* subscribe(caller, method, path, feed) {
       const response = await caller.attempt(connection, request, fetchStream);
       reconnector.opened(response.headers);
       feed.opened(response.headers, request.init.headers.get('Authorization') ?? '');
-      for await (const frame of eventsOf(linesOf(response, connection.signal, () => feed.idleTimeout()))) {
+      for await (const frame of eventsOf(textOf(response, connection.signal, () => feed.idleTimeout()))) {
         if (frame.event === 'expired') {
           const renewed = typeof caller.options.key === 'function';
           throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
@@ -2816,49 +2896,6 @@ async function* subscribe(caller, method, path, feed) {
       if (!reopens) await reconnector.recover(connection.node, error);
     } finally {
       connection.close();
-    }
-  }
-}
-
-/** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
- *  @type {(response: Response, signal: AbortSignal | undefined, idleTimeout: () => number)
- *    => AsyncGenerator<string, void>} */
-async function* linesOf({ body }, signal, idleTimeout) {
-  const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
-  /** @type {Error | undefined} */ let stopped;
-  const stop = (/** @type {any} */ reason) => {
-    stopped = reason instanceof Error ? reason : signal?.reason;
-    reader.cancel().catch(() => {});
-  };
-  signal?.addEventListener('abort', stop);
-  try {
-    for (let rest = ''; ;) {
-      const timer = setTimeout(stop, idleTimeout(), IDLE);
-      const { done, value } = await reader.read().finally(() => clearTimeout(timer));
-      if (stopped) throw stopped;
-      if (done) return;
-      const parts = decoder.decode(value, { stream: true }).split('\n');
-      parts[0] = rest + parts[0];
-      rest = parts.pop() ?? '';
-      yield* parts;
-    }
-  } finally {
-    signal?.removeEventListener('abort', stop);
-    reader.cancel().catch(() => {});
-  }
-}
-
-/** Parses server-sent events.
- *  @type {(lines: AsyncIterable<string>) => AsyncGenerator<Record<string, string>, void>} */
-async function* eventsOf(lines) {
-  /** @type {Record<string, string>} */ let frame = {};
-  for await (const line of lines) {
-    const colon = line.indexOf(':');
-    if (colon > 0) {
-      frame[line.slice(0, colon)] = line.slice(colon + 1).trimStart();
-    } else if (!line) {
-      if (frame.data) yield frame;
-      frame = {};
     }
   }
 }
@@ -4509,7 +4546,8 @@ export class KissVDB {
     const response = await this.#caller.send(method, path, lines, fetchStream, async r => r);
     // A query may find no row for as long as it may run.
     const silence = IDLE_TIMEOUT + statementTimeout(path, this.#options.statement_timeout_ms);
-    for await (const line of linesOf(response, this.#options.signal, () => silence)) yield this.#caller.parse(line);
+    const text = textOf(response, this.#options.signal, () => silence);
+    for await (const line of linesOf(text)) yield this.#caller.parse(line);
   }
 
   /** Like `liveAll`, but takes any body of `POST /v1/sql/live`, and leaves the results in the form that the node sends.

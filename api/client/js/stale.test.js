@@ -4,16 +4,12 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
 import { listen, roundRobin, startNodes } from './imitation.js';
 import { KissVDB, KissVDBError } from './kissvdb.js';
-
-/** How many ms a test may take. */
-const DEADLINE = 60_000;
+import { DEADLINE, eventually, run } from './testing.js';
 
 // A probe that times out on a busy machine would make the client change nodes. Probes therefore time out only in the
 // tests that ask for it.
 const probesTimeOut = new AsyncLocalStorage(), { timeout } = AbortSignal;
 AbortSignal.timeout = ms => timeout(probesTimeOut.getStore() ? ms : DEADLINE);
-
-async function eventually(holds) { while (!await holds()) await pause(10); }
 
 /** Returns the id of the node that answers a read. */
 const reader = async (db, key = 'k') => (await db.get(key))?.value;
@@ -308,14 +304,6 @@ const exclusiveTests = {
     });
   },
 };
-
-async function run([name, test]) {
-  const late = pause(DEADLINE).then(() => Promise.reject(new Error('the test takes too long')));
-  await Promise.race([test(), late]).catch(error => {
-    console.error(name, error);
-    process.exitCode = 1;
-  });
-}
 
 await Promise.all(Object.entries(tests).map(run));
 for (const test of Object.entries(exclusiveTests)) await run(test);

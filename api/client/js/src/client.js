@@ -1,5 +1,6 @@
 // The class KissVDB, from which programs reach everything else.
 
+import { IDLE_TIMEOUT, linesOf, textOf } from './body.js';
 import { Caller, path } from './call.js';
 import { OPTIONS, checkDuration, checkOptions, checkValues, refuseOptions } from './check.js';
 import { mayShare } from './combine.js';
@@ -16,7 +17,6 @@ import { Queue } from './queue.js';
 import { EXACT, SQL, Transaction, decodeRows, expectsRows } from './sql.js';
 import { MAX_PAGE, update } from './state.js';
 import { streamEvents } from './stream.js';
-import { IDLE_TIMEOUT, linesOf } from './subscription.js';
 import { Vectors } from './vectors.js';
 import { streamViews } from './view.js';
 import { shielded, waitOptions } from './wait.js';
@@ -383,7 +383,8 @@ export class KissVDB {
     const response = await this.#caller.send(method, path, lines, fetchStream, async r => r);
     // A query may find no row for as long as it may run.
     const silence = IDLE_TIMEOUT + statementTimeout(path, this.#options.statement_timeout_ms);
-    for await (const line of linesOf(response, this.#options.signal, () => silence)) yield this.#caller.parse(line);
+    const text = textOf(response, this.#options.signal, () => silence);
+    for await (const line of linesOf(text)) yield this.#caller.parse(line);
   }
 
   /** Like `liveAll`, but takes any body of `POST /v1/sql/live`, and leaves the results in the form that the node sends.

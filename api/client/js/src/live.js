@@ -1,11 +1,12 @@
 // Live queries.
 
+import { IDLE_TIMEOUT } from './body.js';
 import { checkOptions } from './check.js';
 import { KissVDBError, invalid } from './error.js';
 import { Literal, stringify } from './json.js';
 import { LIVE_PATH } from './reconnector.js';
 import { EXACT, decodeRows } from './sql.js';
-import { IDLE_TIMEOUT, REOPEN, subscribe } from './subscription.js';
+import { REOPEN, subscribe } from './subscription.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./sql.js').Params} Params */

@@ -1,8 +1,9 @@
 // The stream of events.
 
+import { IDLE_TIMEOUT } from './body.js';
 import { CHECK_INTERVAL } from './call.js';
 import { checkValues } from './check.js';
-import { IDLE_TIMEOUT, REOPEN, subscribe } from './subscription.js';
+import { REOPEN, subscribe } from './subscription.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./filter.js').Filter} Filter */

@@ -1,5 +1,6 @@
-// Subscriptions to server-sent events, and responses that consist of lines.
+// Subscriptions to server-sent events.
 
+import { IDLE, IDLE_TIMEOUT, eventsOf, textOf } from './body.js';
 import { KissVDBError } from './error.js';
 import { fetchStream } from './http.js';
 import { Reconnector } from './reconnector.js';
@@ -7,10 +8,6 @@ import { Reconnector } from './reconnector.js';
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
 
-/** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
-export const IDLE_TIMEOUT = 25_000;
-
-const IDLE = new Error('the node was silent for too long');
 /** Ends a connection without marking its node as failed. */
 export const REOPEN = new Error('the stream must be opened again');
 
@@ -40,7 +37,7 @@ export async function* subscribe(caller, method, path, feed) {
       const response = await caller.attempt(connection, request, fetchStream);
       reconnector.opened(response.headers);
       feed.opened(response.headers, request.init.headers.get('Authorization') ?? '');
-      for await (const frame of eventsOf(linesOf(response, connection.signal, () => feed.idleTimeout()))) {
+      for await (const frame of eventsOf(textOf(response, connection.signal, () => feed.idleTimeout()))) {
         if (frame.event === 'expired') {
           const renewed = typeof caller.options.key === 'function';
           throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
@@ -62,49 +59,6 @@ export async function* subscribe(caller, method, path, feed) {
       if (!reopens) await reconnector.recover(connection.node, error);
     } finally {
       connection.close();
-    }
-  }
-}
-
-/** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
- *  @type {(response: Response, signal: AbortSignal | undefined, idleTimeout: () => number)
- *    => AsyncGenerator<string, void>} */
-export async function* linesOf({ body }, signal, idleTimeout) {
-  const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
-  /** @type {Error | undefined} */ let stopped;
-  const stop = (/** @type {any} */ reason) => {
-    stopped = reason instanceof Error ? reason : signal?.reason;
-    reader.cancel().catch(() => {});
-  };
-  signal?.addEventListener('abort', stop);
-  try {
-    for (let rest = ''; ;) {
-      const timer = setTimeout(stop, idleTimeout(), IDLE);
-      const { done, value } = await reader.read().finally(() => clearTimeout(timer));
-      if (stopped) throw stopped;
-      if (done) return;
-      const parts = decoder.decode(value, { stream: true }).split('\n');
-      parts[0] = rest + parts[0];
-      rest = parts.pop() ?? '';
-      yield* parts;
-    }
-  } finally {
-    signal?.removeEventListener('abort', stop);
-    reader.cancel().catch(() => {});
-  }
-}
-
-/** Parses server-sent events.
- *  @type {(lines: AsyncIterable<string>) => AsyncGenerator<Record<string, string>, void>} */
-async function* eventsOf(lines) {
-  /** @type {Record<string, string>} */ let frame = {};
-  for await (const line of lines) {
-    const colon = line.indexOf(':');
-    if (colon > 0) {
-      frame[line.slice(0, colon)] = line.slice(colon + 1).trimStart();
-    } else if (!line) {
-      if (frame.data) yield frame;
-      frame = {};
     }
   }
 }
