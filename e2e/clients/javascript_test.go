@@ -25,7 +25,7 @@ func TestConsoleScript(t *testing.T) {
 func TestJavaScriptAlone(t *testing.T) {
 	t.Parallel()
 	needNode(t)
-	for _, name := range []string{"latency", "overload", "patience", "sse", "stale"} {
+	for _, name := range []string{"latency", "overload", "page", "patience", "sse", "stale"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runJavaScript(t, name+".test.js")

@@ -856,6 +856,10 @@ export type Connection = {
      * refusal that Kiss-Max-Stale causes
      */
     repeats?: "answer" | "refusal" | undefined;
+    /**
+     * ends the request and the watch over it
+     */
+    abort: (reason: Error) => void;
     close: () => void;
 };
 /**
@@ -871,6 +875,11 @@ export type Options = {
      * each request, so that it can renew a token
      */
     key?: string | (() => string | Promise<string>) | undefined;
+    /**
+     * is called with false when every node is silent or stale,
+     * and with true when a node is back; only the constructor takes this option
+     */
+    on_connection?: ((connected: boolean) => unknown) | undefined;
     /**
      * how long a call retries temporary errors; 60,000 by default
      */

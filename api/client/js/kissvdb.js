@@ -306,7 +306,7 @@ function parseCounters(text) {
 /** The valid field names of objects in which the nodes would not notice an unknown field. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms', 'on_connection'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -363,6 +363,12 @@ function checkValues(members) {
   // A search may have nested options.
   if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
   return members;
+}
+
+/** Throws unless an option is a function or is absent.
+ *  @type {(name: string, callback: unknown) => void} */
+function checkCallback(name, callback) {
+  if (callback !== undefined && typeof callback !== 'function') throw invalid(`${name} must be a function`);
 }
 
 /** Throws unless `ms` is a whole number of at least `least`.
@@ -463,6 +469,23 @@ const aborted = async signal => signal.aborted
 async function sleep(ms, signal) {
   await aborted(until(performance.now() + ms, signal).signal);
   signal?.throwIfAborted();
+}
+
+/** Resolves after `ms`, but does not keep a program alive that has nothing else to do. */
+function unlessExiting(ms = 0) {
+  return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve, ms)).unref?.(); });
+}
+
+/** Returns `result`, or rejects as soon as the signal aborts.
+ *  @type {<T>(result: Promise<T>, signal?: AbortSignal) => Promise<T>} */
+function abortable(result, signal) {
+  if (!signal) return result;
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    result.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject);
+  });
 }
 
 /** Returns the result of `work`. If `signal` aborts first, it rejects at once, lets `work` finish in the background,
@@ -1120,6 +1143,7 @@ const STALE = new Error('the node is stale');
  * @property {AbortSignal} signal
  * @property {'answer' | 'refusal'} [repeats] what is repeated if it comes from a stale node: any response, or only the
  *   refusal that Kiss-Max-Stale causes
+ * @property {(reason: Error) => void} abort ends the request and the watch over it
  * @property {() => void} close
  */
 
@@ -1167,7 +1191,7 @@ class Route {
     /** @type {Node[]} */ let others = [];
     if (occupiedSockets(nodes.current) > 0) {
       this.#caller.learn();
-      others = await nodes.healthyOthers(this.#failed);
+      others = await abortable(nodes.healthyOthers(this.#failed), this.#caller.options.signal);
     }
     // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
     const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
@@ -1199,7 +1223,11 @@ class Route {
       clearInterval(timer);
       signal?.removeEventListener('abort', stop);
     };
-    return { node, signal: controller.signal, repeats: this.#repeats(node), close };
+    const abort = (/** @type {Error} */ reason) => {
+      close();
+      controller.abort(reason);
+    };
+    return { node, signal: controller.signal, repeats: this.#repeats(node), abort, close };
   }
 
   /** @param {number} failures */
@@ -1234,11 +1262,9 @@ class Route {
   /** Prepares the next attempt after `node` has turned out to be stale.
    *  @param {Node} node */
   async detour(node) {
-    const { nodes, options: { signal } } = this.#caller, wait = until(Infinity, signal);
+    const { nodes, options: { signal } } = this.#caller;
     if (++this.detours === MAX_DETOURS) node.standing.forgetFresh();
-    await Promise.race([nodes.leaveStale(node, this.#failed), aborted(wait.signal)]);
-    wait.abort();
-    signal?.throwIfAborted();
+    await abortable(nodes.leaveStale(node, this.#failed), signal);
   }
 
   /** Forgets the attempts so far, once a stream has been accepted. */
@@ -1357,10 +1383,7 @@ class Strays {
    *  @type {(targets: Target[], signal?: AbortSignal) => Promise<void>} */
   async wait(targets, signal) {
     const earlier = [...this.#all].filter(({ key }) => targets.some(target => covers(target, key)));
-    const wait = until(Infinity, signal);
-    await Promise.race([Promise.all(earlier.map(stray => stray.settled)), aborted(wait.signal)]);
-    wait.abort();
-    signal?.throwIfAborted();
+    await abortable(Promise.all(earlier.map(stray => stray.settled)), signal);
   }
 }
 
@@ -1420,6 +1443,8 @@ const INCONCLUSIVE = [
  * @typedef {object} Options
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
+ * @property {(connected: boolean) => unknown} [on_connection] is called with false when every node is silent or stale,
+ *   and with true when a node is back; only the constructor takes this option
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
  * @property {number} [statement_timeout_ms] how long each SQL request may run; it replaces the nodes' limits on steps,
  *   growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node
@@ -2364,6 +2389,50 @@ async function bury(apply) {
   return apply({ unset: ['due'] });
 }
 
+// The life of a web page. A browser keeps a page that the user has left in its back/forward cache, and leaves the page's
+// connections open. They would count toward the browser's limit on connections and the token's limit on streams.
+
+/** The reason with which a connection is aborted when the user leaves the page. */
+const PAGE_LEFT = new Error('the user has left the page');
+
+/** Closes the connections of streams on `pagehide`, and holds new connections back until `pageshow`. Outside a web
+ *  page, it does nothing. */
+class Page {
+  /** @type {Set<Connection>} */ #connections = new Set();
+  /** @type {Promise<void> | undefined} Exists while the user is away, and resolves when the user returns. */
+  #returned;
+  #resume = () => {};
+
+  constructor() {
+    globalThis.addEventListener?.('pagehide', () => {
+      this.#returned ??= new Promise(resolve => { this.#resume = resolve; });
+      for (const connection of this.#connections) connection.abort(PAGE_LEFT);
+    });
+    globalThis.addEventListener?.('pageshow', () => {
+      this.#returned = undefined;
+      this.#resume();
+    });
+  }
+
+  /** Waits while the user is away, or rejects when the signal aborts.
+   *  @param {AbortSignal} [signal] */
+  async shown(signal) { if (this.#returned) await abortable(this.#returned, signal); }
+
+  /** Aborts a connection if the user leaves before the returned connection is closed.
+   *  @type {(connection: Connection) => Connection} */
+  attach(connection) {
+    if (this.#returned) connection.abort(PAGE_LEFT);
+    this.#connections.add(connection);
+    const close = () => {
+      this.#connections.delete(connection);
+      connection.close();
+    };
+    return { ...connection, close };
+  }
+}
+
+const thisPage = new Page();
+
 // When and where a stream or a live query connects.
 
 const LIVE_PATH = '/v1/sql/live';
@@ -2410,9 +2479,10 @@ class Reconnector {
     this.#openBy = Date.now() + (caller.options.retry_ms ?? 0);
   }
 
-  /** Builds the request for the next connection.
+  /** Builds the request for the next connection. It waits while the user is away from the web page.
    *  @param {Call} call */
   async request(call) {
+    await thisPage.shown(this.#caller.options.signal);
     const key = await this.#credential();
     return this.#caller.with({ key }).request(this.#method, this.#path, call);
   }
@@ -2433,9 +2503,9 @@ class Reconnector {
     }
   }
 
-  connect() {
+  async connect() {
     this.#staleSince = -Infinity;
-    return this.#route.connectStream(STREAM_CHECK_INTERVAL, this.#candidates?.shift());
+    return thisPage.attach(await this.#route.connectStream(STREAM_CHECK_INTERVAL, this.#candidates?.shift()));
   }
 
   /** Records that a node has accepted the stream.
@@ -2847,6 +2917,8 @@ function decodeRows({ columns, types, rows, ...result }) {
 
 /** Ends a connection without marking its node as failed. */
 const REOPEN = new Error('the stream must be opened again');
+/** The reason with which a subscription is aborted when its consumer ends it. */
+const STOPPED = new Error('the consumer has ended the stream');
 
 /**
  * @template T
@@ -2865,10 +2937,10 @@ const REOPEN = new Error('the stream must be opened again');
  *  @type {<T extends {offset: number}>(caller: Caller, method: string, path: string, feed: Feed<T>)
  *    => AsyncGenerator<T, void>} */
 async function* subscribe(caller, method, path, feed) {
-  const { session } = caller;
+  const { session, options: { signal } } = caller;
   for (const reconnector = new Reconnector(caller, method, path); ;) {
     const from = feed.at;
-    const request = await reconnector.request(feed.call());
+    const request = await abortable(reconnector.request(feed.call()), signal);
     const connection = await reconnector.connect();
     try {
       const response = await caller.attempt(connection, request, fetchStream);
@@ -2892,12 +2964,44 @@ async function* subscribe(caller, method, path, feed) {
     } catch (error) {
       connection.close();
       if (feed.at !== from) reconnector.advanced();
-      const reopens = error === REOPEN || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
-      if (!reopens) await reconnector.recover(connection.node, error);
+      const reopens = error === REOPEN || connection.signal.reason === PAGE_LEFT
+        || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
+      if (!reopens) await abortable(reconnector.recover(connection.node, error), signal);
     } finally {
       connection.close();
     }
   }
+}
+
+/**
+ * Returns the items of `open` as a generator whose `return` and `throw` take effect at once, and end a pending `next`.
+ * An ordinary generator would first wait for its next item, which may never come.
+ * @type {<T>(caller: Caller, open: (caller: Caller) => AsyncGenerator<T, void>) => AsyncGenerator<T, void>}
+ */
+function stoppable(caller, open) {
+  const { signal } = caller.options, controller = new AbortController();
+  const items = open(caller.with({ signal: controller.signal }));
+  const abort = () => controller.abort(signal?.reason);
+  async function* relay() {
+    signal?.throwIfAborted();
+    signal?.addEventListener('abort', abort);
+    try {
+      for await (const item of items) yield item;
+    } catch (error) {
+      if (error !== STOPPED) throw error;
+    } finally {
+      signal?.removeEventListener('abort', abort);
+    }
+  }
+  const generator = relay();
+  for (const name of /** @type {const} */ (['return', 'throw'])) {
+    const finish = generator[name].bind(generator);
+    generator[name] = (/** @type {any} */ value) => {
+      controller.abort(STOPPED);
+      return finish(value);
+    };
+  }
+  return generator;
 }
 
 // Live queries.
@@ -2912,6 +3016,12 @@ async function* subscribe(caller, method, path, feed) {
 /** How far the loop over a live query may fall behind. The node cannot skip the results that wait in the network's
  *  buffers, so the client then opens another connection, which begins with the current result. */
 const MAX_LIVE_LAG = 1000;
+
+/** Implements `KissVDB.live`.
+ *  @type {(caller: Caller, sql: string, params: Params) => AsyncGenerator<{offset: number, rows: any[]}, void>} */
+async function* liveQuery(caller, sql, params) {
+  for await (const { offset, results } of liveRows(caller, [{ sql, params }])) yield { offset, rows: results[0].rows };
+}
 
 /** Implements `KissVDB.liveAll`.
  *  @type {(caller: Caller, statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults<any>, void>} */
@@ -3130,6 +3240,59 @@ export class Lock {
   }
 }
 
+// Tells a program when its client loses and regains the cluster.
+
+/** The pause between two searches for a lost cluster, in ms. */
+const SEARCH_INTERVAL = 2_000;
+
+/** Reports the changes of a client's contact with its cluster. A client is assumed to have contact at first. */
+class Contact {
+  #listener;
+  #search;
+  #connected = true;
+  /** Whether no node has been in contact since the last call of `doubt`. */
+  #doubted = false;
+  #searching = false;
+
+  /**
+   * @param {(connected: boolean) => unknown} listener
+   * @param {() => Promise<unknown>} search pings all nodes, which leads to `confirm` if any node is in contact
+   */
+  constructor(listener, search) {
+    this.#listener = listener;
+    this.#search = search;
+  }
+
+  /** Records that a node has responded and is not stale. */
+  confirm() {
+    this.#doubted = false;
+    this.#report(true);
+  }
+
+  /** Records that every node seems to be silent or stale. The cluster counts as lost if a search fails too. The search
+   *  is repeated until it succeeds, because a program may make no calls while it has no contact. */
+  async doubt() {
+    this.#doubted = true;
+    if (this.#searching) return;
+    this.#searching = true;
+    await unlessExiting();
+    while (this.#doubted) {
+      await this.#search();
+      if (!this.#doubted) break;
+      this.#report(false);
+      await unlessExiting(SEARCH_INTERVAL);
+    }
+    this.#searching = false;
+  }
+
+  /** @param {boolean} connected */
+  #report(connected) {
+    if (connected === this.#connected) return;
+    this.#connected = connected;
+    queueMicrotask(() => this.#listener(connected)); // An error of the listener must not fail a request.
+  }
+}
+
 // The latency of a node is the duration of its fastest recent ping. A ping waits neither for data nor for other nodes,
 // and taking the minimum excludes connection setup and most queuing delay. The Go and Python clients follow the same
 // rules.
@@ -3253,6 +3416,7 @@ class Nodes {
   #discovering;
   /** @type {Promise<boolean> | undefined} */ #failover;
   /** @type {Node[]} */ #near = [];
+  /** @type {Contact | undefined} */ #contact;
   #turn = 0;
   #refreshAt = 0;
   /** How far the nodes' clock is ahead of the local one, in ms. */
@@ -3261,8 +3425,11 @@ class Nodes {
   reached = false;
   budget = new RetryBudget();
 
-  /** @param {string[]} endpoints */
-  constructor(endpoints) {
+  /**
+   * @param {string[]} endpoints
+   * @param {(connected: boolean) => unknown} [onConnection] is called when the cluster is lost or regained
+   */
+  constructor(endpoints, onConnection) {
     this.#configured = endpoints.map(url => {
       if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { ...newNode(trimmed(url)), up: true };
       throw new TypeError(`endpoint ${url} is not a URL such as http://10.0.0.1:9917`);
@@ -3270,6 +3437,7 @@ class Nodes {
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
     if (endpoints.length === 1) this.#home = this.current;
+    if (onConnection) this.#contact = new Contact(onConnection, () => this.#pingAll());
   }
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
@@ -3322,6 +3490,16 @@ class Nodes {
     const { unfit } = standing;
     standing.noteResponse(headers);
     if (unfit || standing.unfit) this.#rank();
+    if (standing.unfit) this.#checkContact();
+    else this.#contact?.confirm();
+  }
+
+  /** Puts the contact with the cluster in doubt if every node is silent or stale. */
+  #checkContact() { if (this.#all.every(node => node.standing.unfit)) this.#contact?.doubt(); }
+
+  async #pingAll() {
+    await this.#discovering;
+    await Promise.all(this.#all.map(node => this.#probe(node, '/v1/health', DISTANT_TIMEOUT)));
   }
 
   /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
@@ -3462,8 +3640,12 @@ class Nodes {
   async #probe(node, check, timeout = this.#probeTimeout(node)) {
     const response = await this.#ask(node, check, timeout).catch(() => undefined);
     const fromNode = response !== undefined && response.headers.get('Kiss-Node') !== null;
-    if (fromNode) this.noteResponse(node, response.headers);
-    else if (check !== '/readyz') node.standing.noteSilence(); // A node without a leader is slow to answer /readyz.
+    if (fromNode) {
+      this.noteResponse(node, response.headers);
+    } else if (check !== '/readyz') { // A node without a leader is slow to answer /readyz.
+      node.standing.noteSilence();
+      this.#checkContact();
+    }
     return response?.ok ?? false;
   }
 
@@ -3531,11 +3713,6 @@ function isUsable(node) { return node.up === true && !node.standing.unfit; }
 /** Returns whether a node might replace a stale one, in a call that the nodes in `failed` could not serve.
  *  @type {(node: Node, failed: Node[]) => boolean} */
 function isCandidate(node, failed) { return node.standing.mayBeFresh && !failed.includes(node); }
-
-/** Resolves soon, but does not keep a program alive that has nothing else to do. */
-function unlessExiting() {
-  return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve)).unref?.(); });
-}
 
 /** Returns `nodes` rotated so that the node after `last` comes first.
  *  @type {(nodes: Node[], last: Node) => Node[]} */
@@ -4141,14 +4318,15 @@ refuseOptions(Vectors, {
  */
 
 /** Implements `KissVDB.view`.
- *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
-async function* streamViews(db, selection) {
+ *  @type {(caller: Caller, selection: Selection & Order) => AsyncGenerator<View, void>} */
+async function* streamViews(caller, selection) {
   /** @type {View | undefined} */ let view;
   /** @type {Event[]} The events of a transaction or group that is not yet complete. */
   let pending = [];
   let loading = false;
   const ordered = selection.sort !== undefined || selection.limit !== undefined;
-  for await (const event of db.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
+  const options = { ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true };
+  for await (const event of streamEvents(caller, options)) {
     const position = event.type === 'caught_up' || event.type === 'progress';
     if (event.type === 'snapshot' || !view) {
       view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
@@ -4220,7 +4398,9 @@ export class KissVDB {
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
     checkStatementTimeout(options?.statement_timeout_ms);
-    this.#caller = new Caller(new Nodes([endpoints].flat()), { retry_ms: 60_000, page_size: 100, ...options });
+    checkCallback('on_connection', options?.on_connection);
+    const nodes = new Nodes([endpoints].flat(), options?.on_connection);
+    this.#caller = new Caller(nodes, { retry_ms: 60_000, page_size: 100, ...options });
   }
 
   /**
@@ -4231,6 +4411,7 @@ export class KissVDB {
    * @param {Options} options
    */
   with(options) {
+    if (options.on_connection) throw invalid('on_connection is an option of the constructor, not of with()');
     const client = new KissVDB(this.#caller.nodes.current.url, { ...this.#options, ...options });
     client.#caller = this.#caller.with(options);
     return client;
@@ -4375,15 +4556,11 @@ export class KissVDB {
    * @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params)
    *   => AsyncGenerator<{offset: number, rows: T[]}, void>}
    */
-  async *live(sql, params = []) {
-    for await (const { offset, results } of liveRows(this.#caller, [{ sql, params }])) {
-      yield { offset, rows: results[0].rows };
-    }
-  }
+  live(sql, params = []) { return stoppable(this.#caller, caller => liveQuery(caller, sql, params)); }
 
   /** Like `live`, for up to 16 statements on one connection. Each iteration has all results, at the same offset.
    *  @type {(statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults, void>} */
-  liveAll(statements) { return liveRows(this.#caller, statements); }
+  liveAll(statements) { return stoppable(this.#caller, caller => liveRows(caller, statements)); }
 
   /** Runs an SQL statement that writes.
    *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
@@ -4513,7 +4690,7 @@ export class KissVDB {
    * change.
    * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
    */
-  stream(options = {}) { return streamEvents(this.#caller, options); }
+  stream(options = {}) { return stoppable(this.#caller, caller => streamEvents(caller, options)); }
 
   /**
    * Yields the current state of the selected items, and yields it again after each change:
@@ -4527,7 +4704,7 @@ export class KissVDB {
    * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
    * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
    */
-  view(selection = {}) { return streamViews(this, selection); }
+  view(selection = {}) { return stoppable(this.#caller, caller => streamViews(caller, selection)); }
 
   /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */
@@ -4552,7 +4729,7 @@ export class KissVDB {
 
   /** Like `liveAll`, but takes any body of `POST /v1/sql/live`, and leaves the results in the form that the node sends.
    *  @type {(body: object) => AsyncGenerator<LiveResults<any>, void>} */
-  liveCall(body) { return liveResults(this.#caller, body); }
+  liveCall(body) { return stoppable(this.#caller, caller => liveResults(caller, body)); }
 }
 
 refuseOptions(KissVDB, {

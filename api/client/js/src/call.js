@@ -49,6 +49,8 @@ const INCONCLUSIVE = [
  * @typedef {object} Options
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
+ * @property {(connected: boolean) => unknown} [on_connection] is called with false when every node is silent or stale,
+ *   and with true when a node is back; only the constructor takes this option
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
  * @property {number} [statement_timeout_ms] how long each SQL request may run; it replaces the nodes' limits on steps,
  *   growth and time; above five minutes, it is also the lifetime of a transaction; `retry_ms` starts again when a node

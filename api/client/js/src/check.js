@@ -6,7 +6,7 @@ import { Literal } from './json.js';
 /** The valid field names of objects in which the nodes would not notice an unknown field. */
 export const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms'],
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms', 'on_connection'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -63,6 +63,12 @@ export function checkValues(members) {
   // A search may have nested options.
   if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
   return members;
+}
+
+/** Throws unless an option is a function or is absent.
+ *  @type {(name: string, callback: unknown) => void} */
+export function checkCallback(name, callback) {
+  if (callback !== undefined && typeof callback !== 'function') throw invalid(`${name} must be a function`);
 }
 
 /** Throws unless `ms` is a whole number of at least `least`.

@@ -2,14 +2,14 @@
 
 import { IDLE_TIMEOUT, linesOf, textOf } from './body.js';
 import { Caller, path } from './call.js';
-import { OPTIONS, checkDuration, checkOptions, checkValues, refuseOptions } from './check.js';
+import { OPTIONS, checkCallback, checkDuration, checkOptions, checkValues, refuseOptions } from './check.js';
 import { mayShare } from './combine.js';
 import { Documents } from './documents.js';
 import { invalid, orUndefined } from './error.js';
 import { fetchStream } from './http.js';
 import { CLAIMS } from './job.js';
 import { parseIntegers } from './json.js';
-import { liveResults, liveRows } from './live.js';
+import { liveQuery, liveResults, liveRows } from './live.js';
 import { Lock, MIN_LEASE } from './lock.js';
 import { Nodes } from './nodes.js';
 import { checkStatementTimeout, statementTimeout } from './patience.js';
@@ -17,6 +17,7 @@ import { Queue } from './queue.js';
 import { EXACT, SQL, Transaction, decodeRows, expectsRows } from './sql.js';
 import { MAX_PAGE, update } from './state.js';
 import { streamEvents } from './stream.js';
+import { stoppable } from './subscription.js';
 import { Vectors } from './vectors.js';
 import { streamViews } from './view.js';
 import { shielded, waitOptions } from './wait.js';
@@ -57,7 +58,9 @@ export class KissVDB {
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
     checkStatementTimeout(options?.statement_timeout_ms);
-    this.#caller = new Caller(new Nodes([endpoints].flat()), { retry_ms: 60_000, page_size: 100, ...options });
+    checkCallback('on_connection', options?.on_connection);
+    const nodes = new Nodes([endpoints].flat(), options?.on_connection);
+    this.#caller = new Caller(nodes, { retry_ms: 60_000, page_size: 100, ...options });
   }
 
   /**
@@ -68,6 +71,7 @@ export class KissVDB {
    * @param {Options} options
    */
   with(options) {
+    if (options.on_connection) throw invalid('on_connection is an option of the constructor, not of with()');
     const client = new KissVDB(this.#caller.nodes.current.url, { ...this.#options, ...options });
     client.#caller = this.#caller.with(options);
     return client;
@@ -212,15 +216,11 @@ export class KissVDB {
    * @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params)
    *   => AsyncGenerator<{offset: number, rows: T[]}, void>}
    */
-  async *live(sql, params = []) {
-    for await (const { offset, results } of liveRows(this.#caller, [{ sql, params }])) {
-      yield { offset, rows: results[0].rows };
-    }
-  }
+  live(sql, params = []) { return stoppable(this.#caller, caller => liveQuery(caller, sql, params)); }
 
   /** Like `live`, for up to 16 statements on one connection. Each iteration has all results, at the same offset.
    *  @type {(statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults, void>} */
-  liveAll(statements) { return liveRows(this.#caller, statements); }
+  liveAll(statements) { return stoppable(this.#caller, caller => liveRows(caller, statements)); }
 
   /** Runs an SQL statement that writes.
    *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
@@ -350,7 +350,7 @@ export class KissVDB {
    * change.
    * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
    */
-  stream(options = {}) { return streamEvents(this.#caller, options); }
+  stream(options = {}) { return stoppable(this.#caller, caller => streamEvents(caller, options)); }
 
   /**
    * Yields the current state of the selected items, and yields it again after each change:
@@ -364,7 +364,7 @@ export class KissVDB {
    * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
    * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
    */
-  view(selection = {}) { return streamViews(this, selection); }
+  view(selection = {}) { return stoppable(this.#caller, caller => streamViews(caller, selection)); }
 
   /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */
@@ -389,7 +389,7 @@ export class KissVDB {
 
   /** Like `liveAll`, but takes any body of `POST /v1/sql/live`, and leaves the results in the form that the node sends.
    *  @type {(body: object) => AsyncGenerator<LiveResults<any>, void>} */
-  liveCall(body) { return liveResults(this.#caller, body); }
+  liveCall(body) { return stoppable(this.#caller, caller => liveResults(caller, body)); }
 }
 
 refuseOptions(KissVDB, {

@@ -22,6 +22,12 @@ import { REOPEN, subscribe } from './subscription.js';
  *  buffers, so the client then opens another connection, which begins with the current result. */
 const MAX_LIVE_LAG = 1000;
 
+/** Implements `KissVDB.live`.
+ *  @type {(caller: Caller, sql: string, params: Params) => AsyncGenerator<{offset: number, rows: any[]}, void>} */
+export async function* liveQuery(caller, sql, params) {
+  for await (const { offset, results } of liveRows(caller, [{ sql, params }])) yield { offset, rows: results[0].rows };
+}
+
 /** Implements `KissVDB.liveAll`.
  *  @type {(caller: Caller, statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults<any>, void>} */
 export async function* liveRows(caller, statements) {

@@ -1,10 +1,11 @@
 // Discovery, health checks and failover.
 
 import { RetryBudget } from './budget.js';
+import { Contact } from './contact.js';
 import { fetchWhole } from './http.js';
 import { Distance, PINGS_PER_ROUND, nearest } from './latency.js';
 import { Standing } from './standing.js';
-import { aborted, until } from './wait.js';
+import { aborted, unlessExiting, until } from './wait.js';
 
 /** @typedef {import('./http.js').Answer} Answer */
 
@@ -64,6 +65,7 @@ export class Nodes {
   #discovering;
   /** @type {Promise<boolean> | undefined} */ #failover;
   /** @type {Node[]} */ #near = [];
+  /** @type {Contact | undefined} */ #contact;
   #turn = 0;
   #refreshAt = 0;
   /** How far the nodes' clock is ahead of the local one, in ms. */
@@ -72,8 +74,11 @@ export class Nodes {
   reached = false;
   budget = new RetryBudget();
 
-  /** @param {string[]} endpoints */
-  constructor(endpoints) {
+  /**
+   * @param {string[]} endpoints
+   * @param {(connected: boolean) => unknown} [onConnection] is called when the cluster is lost or regained
+   */
+  constructor(endpoints, onConnection) {
     this.#configured = endpoints.map(url => {
       if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { ...newNode(trimmed(url)), up: true };
       throw new TypeError(`endpoint ${url} is not a URL such as http://10.0.0.1:9917`);
@@ -81,6 +86,7 @@ export class Nodes {
     if (!endpoints.length) throw new TypeError('there are no endpoints');
     this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
     if (endpoints.length === 1) this.#home = this.current;
+    if (onConnection) this.#contact = new Contact(onConnection, () => this.#pingAll());
   }
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
@@ -133,6 +139,16 @@ export class Nodes {
     const { unfit } = standing;
     standing.noteResponse(headers);
     if (unfit || standing.unfit) this.#rank();
+    if (standing.unfit) this.#checkContact();
+    else this.#contact?.confirm();
+  }
+
+  /** Puts the contact with the cluster in doubt if every node is silent or stale. */
+  #checkContact() { if (this.#all.every(node => node.standing.unfit)) this.#contact?.doubt(); }
+
+  async #pingAll() {
+    await this.#discovering;
+    await Promise.all(this.#all.map(node => this.#probe(node, '/v1/health', DISTANT_TIMEOUT)));
   }
 
   /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
@@ -273,8 +289,12 @@ export class Nodes {
   async #probe(node, check, timeout = this.#probeTimeout(node)) {
     const response = await this.#ask(node, check, timeout).catch(() => undefined);
     const fromNode = response !== undefined && response.headers.get('Kiss-Node') !== null;
-    if (fromNode) this.noteResponse(node, response.headers);
-    else if (check !== '/readyz') node.standing.noteSilence(); // A node without a leader is slow to answer /readyz.
+    if (fromNode) {
+      this.noteResponse(node, response.headers);
+    } else if (check !== '/readyz') { // A node without a leader is slow to answer /readyz.
+      node.standing.noteSilence();
+      this.#checkContact();
+    }
     return response?.ok ?? false;
   }
 
@@ -342,11 +362,6 @@ function isUsable(node) { return node.up === true && !node.standing.unfit; }
 /** Returns whether a node might replace a stale one, in a call that the nodes in `failed` could not serve.
  *  @type {(node: Node, failed: Node[]) => boolean} */
 function isCandidate(node, failed) { return node.standing.mayBeFresh && !failed.includes(node); }
-
-/** Resolves soon, but does not keep a program alive that has nothing else to do. */
-function unlessExiting() {
-  return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve)).unref?.(); });
-}
 
 /** Returns `nodes` rotated so that the node after `last` comes first.
  *  @type {(nodes: Node[], last: Node) => Node[]} */

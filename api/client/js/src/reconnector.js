@@ -2,6 +2,7 @@
 
 import { MIN_CONTACT_ATTEMPTS } from './call.js';
 import { KissVDBError } from './error.js';
+import { thisPage } from './page.js';
 import { Patience } from './patience.js';
 import { Route, STALE } from './route.js';
 import { isStale } from './standing.js';
@@ -55,9 +56,10 @@ export class Reconnector {
     this.#openBy = Date.now() + (caller.options.retry_ms ?? 0);
   }
 
-  /** Builds the request for the next connection.
+  /** Builds the request for the next connection. It waits while the user is away from the web page.
    *  @param {Call} call */
   async request(call) {
+    await thisPage.shown(this.#caller.options.signal);
     const key = await this.#credential();
     return this.#caller.with({ key }).request(this.#method, this.#path, call);
   }
@@ -78,9 +80,9 @@ export class Reconnector {
     }
   }
 
-  connect() {
+  async connect() {
     this.#staleSince = -Infinity;
-    return this.#route.connectStream(STREAM_CHECK_INTERVAL, this.#candidates?.shift());
+    return thisPage.attach(await this.#route.connectStream(STREAM_CHECK_INTERVAL, this.#candidates?.shift()));
   }
 
   /** Records that a node has accepted the stream.

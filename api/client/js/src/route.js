@@ -1,7 +1,7 @@
 // The choice of a node for each attempt of a call, and the watch over that attempt.
 
 import { abandonment, occupiedSockets, occupySocket } from './sockets.js';
-import { aborted, until } from './wait.js';
+import { abortable } from './wait.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./nodes.js').Node} Node */
@@ -26,6 +26,7 @@ export const STALE = new Error('the node is stale');
  * @property {AbortSignal} signal
  * @property {'answer' | 'refusal'} [repeats] what is repeated if it comes from a stale node: any response, or only the
  *   refusal that Kiss-Max-Stale causes
+ * @property {(reason: Error) => void} abort ends the request and the watch over it
  * @property {() => void} close
  */
 
@@ -73,7 +74,7 @@ export class Route {
     /** @type {Node[]} */ let others = [];
     if (occupiedSockets(nodes.current) > 0) {
       this.#caller.learn();
-      others = await nodes.healthyOthers(this.#failed);
+      others = await abortable(nodes.healthyOthers(this.#failed), this.#caller.options.signal);
     }
     // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
     const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
@@ -105,7 +106,11 @@ export class Route {
       clearInterval(timer);
       signal?.removeEventListener('abort', stop);
     };
-    return { node, signal: controller.signal, repeats: this.#repeats(node), close };
+    const abort = (/** @type {Error} */ reason) => {
+      close();
+      controller.abort(reason);
+    };
+    return { node, signal: controller.signal, repeats: this.#repeats(node), abort, close };
   }
 
   /** @param {number} failures */
@@ -140,11 +145,9 @@ export class Route {
   /** Prepares the next attempt after `node` has turned out to be stale.
    *  @param {Node} node */
   async detour(node) {
-    const { nodes, options: { signal } } = this.#caller, wait = until(Infinity, signal);
+    const { nodes, options: { signal } } = this.#caller;
     if (++this.detours === MAX_DETOURS) node.standing.forgetFresh();
-    await Promise.race([nodes.leaveStale(node, this.#failed), aborted(wait.signal)]);
-    wait.abort();
-    signal?.throwIfAborted();
+    await abortable(nodes.leaveStale(node, this.#failed), signal);
   }
 
   /** Forgets the attempts so far, once a stream has been accepted. */

@@ -1,6 +1,6 @@
 // A stray is an aborted write that may still take effect, because it is part of a shared request in flight.
 
-import { aborted, until } from './wait.js';
+import { abortable } from './wait.js';
 
 /** @typedef {{key: string, isPrefix?: boolean}} Target a key that a request may write, or the prefix of such keys */
 
@@ -25,10 +25,7 @@ export class Strays {
    *  @type {(targets: Target[], signal?: AbortSignal) => Promise<void>} */
   async wait(targets, signal) {
     const earlier = [...this.#all].filter(({ key }) => targets.some(target => covers(target, key)));
-    const wait = until(Infinity, signal);
-    await Promise.race([Promise.all(earlier.map(stray => stray.settled)), aborted(wait.signal)]);
-    wait.abort();
-    signal?.throwIfAborted();
+    await abortable(Promise.all(earlier.map(stray => stray.settled)), signal);
   }
 }
 

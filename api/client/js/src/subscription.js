@@ -3,13 +3,17 @@
 import { IDLE, IDLE_TIMEOUT, eventsOf, textOf } from './body.js';
 import { KissVDBError } from './error.js';
 import { fetchStream } from './http.js';
+import { PAGE_LEFT } from './page.js';
 import { Reconnector } from './reconnector.js';
+import { abortable } from './wait.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
 
 /** Ends a connection without marking its node as failed. */
 export const REOPEN = new Error('the stream must be opened again');
+/** The reason with which a subscription is aborted when its consumer ends it. */
+const STOPPED = new Error('the consumer has ended the stream');
 
 /**
  * @template T
@@ -28,10 +32,10 @@ export const REOPEN = new Error('the stream must be opened again');
  *  @type {<T extends {offset: number}>(caller: Caller, method: string, path: string, feed: Feed<T>)
  *    => AsyncGenerator<T, void>} */
 export async function* subscribe(caller, method, path, feed) {
-  const { session } = caller;
+  const { session, options: { signal } } = caller;
   for (const reconnector = new Reconnector(caller, method, path); ;) {
     const from = feed.at;
-    const request = await reconnector.request(feed.call());
+    const request = await abortable(reconnector.request(feed.call()), signal);
     const connection = await reconnector.connect();
     try {
       const response = await caller.attempt(connection, request, fetchStream);
@@ -55,10 +59,42 @@ export async function* subscribe(caller, method, path, feed) {
     } catch (error) {
       connection.close();
       if (feed.at !== from) reconnector.advanced();
-      const reopens = error === REOPEN || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
-      if (!reopens) await reconnector.recover(connection.node, error);
+      const reopens = error === REOPEN || connection.signal.reason === PAGE_LEFT
+        || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
+      if (!reopens) await abortable(reconnector.recover(connection.node, error), signal);
     } finally {
       connection.close();
     }
   }
+}
+
+/**
+ * Returns the items of `open` as a generator whose `return` and `throw` take effect at once, and end a pending `next`.
+ * An ordinary generator would first wait for its next item, which may never come.
+ * @type {<T>(caller: Caller, open: (caller: Caller) => AsyncGenerator<T, void>) => AsyncGenerator<T, void>}
+ */
+export function stoppable(caller, open) {
+  const { signal } = caller.options, controller = new AbortController();
+  const items = open(caller.with({ signal: controller.signal }));
+  const abort = () => controller.abort(signal?.reason);
+  async function* relay() {
+    signal?.throwIfAborted();
+    signal?.addEventListener('abort', abort);
+    try {
+      for await (const item of items) yield item;
+    } catch (error) {
+      if (error !== STOPPED) throw error;
+    } finally {
+      signal?.removeEventListener('abort', abort);
+    }
+  }
+  const generator = relay();
+  for (const name of /** @type {const} */ (['return', 'throw'])) {
+    const finish = generator[name].bind(generator);
+    generator[name] = (/** @type {any} */ value) => {
+      controller.abort(STOPPED);
+      return finish(value);
+    };
+  }
+  return generator;
 }

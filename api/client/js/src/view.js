@@ -1,8 +1,9 @@
 // Live views, which apply the stream to a snapshot.
 
 import { OPTIONS, checkOptions } from './check.js';
+import { streamEvents } from './stream.js';
 
-/** @typedef {import('./client.js').KissVDB} KissVDB */
+/** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./stream.js').Event} Event */
 /** @typedef {import('./stream.js').Selection} Selection */
 
@@ -19,14 +20,15 @@ import { OPTIONS, checkOptions } from './check.js';
  */
 
 /** Implements `KissVDB.view`.
- *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
-export async function* streamViews(db, selection) {
+ *  @type {(caller: Caller, selection: Selection & Order) => AsyncGenerator<View, void>} */
+export async function* streamViews(caller, selection) {
   /** @type {View | undefined} */ let view;
   /** @type {Event[]} The events of a transaction or group that is not yet complete. */
   let pending = [];
   let loading = false;
   const ordered = selection.sort !== undefined || selection.limit !== undefined;
-  for await (const event of db.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
+  const options = { ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true };
+  for await (const event of streamEvents(caller, options)) {
     const position = event.type === 'caught_up' || event.type === 'progress';
     if (event.type === 'snapshot' || !view) {
       view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };

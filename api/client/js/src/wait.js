@@ -55,6 +55,23 @@ export async function sleep(ms, signal) {
   signal?.throwIfAborted();
 }
 
+/** Resolves after `ms`, but does not keep a program alive that has nothing else to do. */
+export function unlessExiting(ms = 0) {
+  return new Promise(resolve => { /** @type {any} */ (setTimeout(resolve, ms)).unref?.(); });
+}
+
+/** Returns `result`, or rejects as soon as the signal aborts.
+ *  @type {<T>(result: Promise<T>, signal?: AbortSignal) => Promise<T>} */
+export function abortable(result, signal) {
+  if (!signal) return result;
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    result.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject);
+  });
+}
+
 /** Returns the result of `work`. If `signal` aborts first, it rejects at once, lets `work` finish in the background,
  *  and passes the result to `undo`.
  *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
