@@ -25,12 +25,20 @@ func TestConsoleScript(t *testing.T) {
 func TestJavaScriptAlone(t *testing.T) {
 	t.Parallel()
 	needNode(t)
-	for _, name := range []string{"latency", "overload", "page", "patience", "sse", "stale"} {
+	for _, name := range []string{"latency", "overload", "page", "patience", "sse", "stale", "tokens"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runJavaScript(t, name+".test.js")
 		})
 	}
+}
+
+// TestJavaScriptUsers runs js/users.test.js, in which the token function changes its user at random moments.
+func TestJavaScriptUsers(t *testing.T) {
+	t.Parallel()
+	needNode(t)
+	const seed = "1"
+	runJavaScript(t, "users.test.js", casesKey, startGateways(t, 1).urls()[0], seed)
 }
 
 // runJavaScript runs a test program of the JavaScript client.

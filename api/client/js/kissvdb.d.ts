@@ -843,6 +843,35 @@ export type Group = {
     offer?: Offer | undefined;
 };
 /**
+ * holds the latest token of the requests that must act for one user
+ */
+export type User = {
+    token?: Promise<string>;
+};
+/**
+ * what decides whether a request may be repeated with another token
+ */
+export type Attempt = {
+    /**
+     * may be omitted if it contains no SQL
+     */
+    request?: {
+        target: string;
+        init: {
+            body?: string;
+        };
+    } | undefined;
+    writes?: boolean | undefined;
+    /**
+     * whether an earlier attempt may have taken effect
+     */
+    unknown?: boolean | undefined;
+    /**
+     * whether the token of another user is acceptable
+     */
+    anyUser?: boolean | undefined;
+};
+/**
  * A `read` is spread over the nodes, whereas a
  *   `pinned` read goes where the writes go. `status` and `discovery` ask a node about itself and the members, which a
  *   stale node can answer too.
@@ -871,10 +900,15 @@ export type Target = {
 };
 export type Options = {
     /**
-     * the API key or a token; a function is called for
-     * each request, so that it can renew a token
+     * the API key or a token; a function is called at the start
+     * of each call, which keeps that token until it is refused, and then continues only with a token of the same user
      */
     key?: string | (() => string | Promise<string>) | undefined;
+    /**
+     * receives a token that a node has refused with 401, or with 403 for
+     * an SQL CALL; it is awaited before `key` is called again, so that it can drop the token from a cache
+     */
+    on_refused?: ((token: string) => unknown) | undefined;
     /**
      * is called with false when every node is silent or stale,
      * and with true when a node is back; only the constructor takes this option
@@ -985,6 +1019,10 @@ export type Call = {
      * numbers the requests of one write from 0, so that each has its own idempotency key
      */
     round?: number | undefined;
+    /**
+     * the token of a call that has waited before it is sent
+     */
+    credential?: Credential | undefined;
     /**
      * the state of a request that belongs to an SQL transaction
      */
@@ -1337,6 +1375,23 @@ declare class Offer {
     renew(): boolean;
     /** Resolves `settled`, because no attempt has taken effect or because the request has ended. */
     settle(): void;
+    #private;
+}
+/** The API key or token of one request. Every attempt sends the same token, until a node refuses that token. */
+declare class Credential {
+    /**
+     * @param {Options} options
+     * @param {User} [user] supplies the first token, and receives its replacements
+     */
+    constructor(options: Options, user?: User | undefined);
+    /** Returns the token for the next attempt, or '' if there is none. The first call chooses the user. */
+    token(): Promise<string>;
+    /** Adds the token to the headers of a request.
+     *  @param {Headers} headers */
+    authorize(headers: Headers): Promise<void>;
+    /** Handles the error of an attempt. It returns whether the token was refused and has been replaced.
+     *  @type {(error: unknown, attempt: Attempt) => Promise<boolean>} */
+    replace(error: unknown, { request, writes, unknown, anyUser }: Attempt): Promise<boolean>;
     #private;
 }
 /** The latency measurements of a node, in ms. */

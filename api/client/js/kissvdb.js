@@ -274,15 +274,21 @@ function parseExactly(text, unsafe = false) {
   const rounded = (/** @type {string} */ token) => (integer.test(token)
     ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
     : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
-  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
-    number && rounded(number) ? `"${MARK}${number}"` : token
-  ));
+  const marked = markNumbers(text, rounded);
   const value = JSON.parse(marked, (_, value) => {
     if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
     const token = value.slice(MARK.length);
     return integer.test(token) ? BigInt(token) : new Literal(token);
   });
   return { value, exact: marked !== text };
+}
+
+/** Replaces the selected numbers in JSON by placeholders, which are strings that end with the number's text.
+ *  @type {(text: string, selects: (number: string) => boolean) => string} */
+function markNumbers(text, selects) {
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
+    number && selects(number) ? `"${MARK}${number}"` : token
+  ));
 }
 
 /** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
@@ -306,7 +312,7 @@ function parseCounters(text) {
 /** The valid field names of objects in which the nodes would not notice an unknown field. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms', 'on_connection'],
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms', 'on_refused', 'on_connection'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -731,56 +737,195 @@ class Combiner {
   }
 }
 
-// The renewal of a token between the attempts of a request.
+// What the claims of a token say about its user.
+
+/** The claims that only date or identify a token. */
+const TRANSIENT_CLAIMS = [
+  'exp', 'iat', 'nbf', 'jti',
+  'auth_time', 'nonce', 'at_hash', 'c_hash', 's_hash', 'rt_hash', // OpenID Connect
+  'uti', 'aio', 'rh', // Microsoft Entra
+  'origin_jti', 'event_id', // Amazon Cognito
+];
 
 /**
- * Returns the token function for a shared request. That function returns `token` first, and then renewed tokens with
- * the same subject and permissions. Any other token has a different namespace of idempotency keys, so a write retried
- * with it could take effect twice.
- * @param {string} token
- * @param {() => string | Promise<string>} key is called in the asynchronous context in which `renewing` was called
+ * Returns whether a call may continue with the `fresh` credential in place of the `refused` credential.
+ * @param {string} refused
+ * @param {string} fresh
+ * @param {{writingCall?: boolean, unknown?: boolean}} situation whether the call is a write with an SQL CALL, and
+ *   whether an attempt may have taken effect
  */
-function renewing(token, key) {
-  const fresh = inThisContext(async () => key());
-  let calls = 0;
-  return async () => {
-    if (calls++ === 0) return token;
-    const next = await fresh().catch(() => token); // One caller's failing token function must not fail the other calls.
-    if (sameBearer(next, token)) token = next;
-    return token;
-  };
+function mayReplace(refused, fresh, { writingCall, unknown }) {
+  if (!refused || !fresh || fresh === refused || userOf(refused) !== userOf(fresh)) return false;
+  // The cluster keeps idempotency keys separately for each set of permissions, so the write could take effect twice.
+  if (unknown && permissionsOf(refused) !== permissionsOf(fresh)) return false;
+  // Unless the claim `sql` lists the values that a statement takes from the token, any claim may be such a value.
+  const listsValues = [refused, fresh].every(credential => isObject(claimsOf(credential)?.sql));
+  return !writingCall || listsValues || grantsOf(refused) === grantsOf(fresh);
 }
 
-/** Binds `work` to the current asynchronous context. It relies on promise callbacks running in the context in which
- *  they were registered.
- *  @type {(work: () => Promise<string>) => () => Promise<string>} */
-function inThisContext(work) {
-  let start = () => {};
-  /** @type {() => Promise<string>} */
-  const prepare = () => new Promise(resolve => { start = () => resolve(undefined); }).then(() => {
-    result = prepare();
-    return work();
-  });
-  let result = prepare();
-  return () => {
-    start();
-    return result;
-  };
-}
-
-/** Returns whether credentials `a` and `b` have the same namespace of idempotency keys.
- *  @type {(a: string, b: string) => boolean} */
-function sameBearer(a, b) { return bearerOf(a) === bearerOf(b); }
-
-/** Returns a string that is equal for credentials with the same subject and permissions.
+/** Returns a string that is equal for the credentials of one user. All API keys count as one user.
  *  @type {(credential: string) => string} */
-function bearerOf(credential) {
+function userOf(credential) {
+  const claims = claimsOf(credential);
+  if (!claims) return '';
+  const { iss, sub = null, sql, rules } = claims;
+  // Without a subject, the rules say whose items a request changes.
+  return canonical([iss, sub, sql?.set, sql?.params, sub === null ? rules : null]);
+}
+
+/** Returns a string that is equal for credentials that grant the same access in every respect.
+ *  @type {(credential: string) => string} */
+function grantsOf(credential) {
+  const claims = claimsOf(credential);
+  if (!claims) return credential;
+  for (const name of TRANSIENT_CLAIMS) delete claims[name];
+  return canonical(claims);
+}
+
+/** Returns a string that is equal for credentials that may read and write the same items.
+ *  @type {(credential: string) => string} */
+function permissionsOf(credential) {
+  const { read, write, rules } = claimsOf(credential) ?? {};
+  return canonical([read, write, rules]);
+}
+
+/** Decodes the claims of a token for comparisons, without verifying them. The result is undefined for an API key.
+ *  @type {(credential: string) => Record<string, any> | undefined} */
+function claimsOf(credential) {
+  const parts = credential.split('.');
+  if (parts.length !== 3) return undefined;
   try {
-    const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
-    return JSON.stringify([sub, read, write, rules]);
+    const bytes = Uint8Array.from(atob(parts[1].replace(/-/g, '+').replace(/_/g, '/')), char => char.charCodeAt(0));
+    const claims = JSON.parse(markNumbers(new TextDecoder().decode(bytes), () => true));
+    return isObject(claims) ? claims : undefined;
   } catch {
-    return ''; // All API keys count as the same identity.
+    return undefined;
   }
+}
+
+/** Serializes a value so that the order of the members of objects does not matter.
+ *  @type {(value: unknown) => string} */
+function canonical(value) {
+  return JSON.stringify(value, (_, part) => (
+    isObject(part) ? Object.fromEntries(Object.keys(part).sort().map(name => [name, part[name]])) : part
+  ));
+}
+
+/** @type {(value: unknown) => boolean} */
+function isObject(value) { return typeof value === 'object' && value !== null && !Array.isArray(value); }
+
+// The token of a call, which keeps its user even if the program's token function changes users.
+
+/** @typedef {{token?: Promise<string>}} User holds the latest token of the requests that must act for one user */
+
+/**
+ * @typedef {object} Attempt what decides whether a request may be repeated with another token
+ * @property {{target: string, init: {body?: string}}} [request] may be omitted if it contains no SQL
+ * @property {boolean} [writes]
+ * @property {boolean} [unknown] whether an earlier attempt may have taken effect
+ * @property {boolean} [anyUser] whether the token of another user is acceptable
+ */
+
+/** How often in a row a call replaces a refused token. */
+const MAX_REPLACEMENTS = 2;
+
+/** @type {WeakMap<KissVDB, Caller>} The Caller of each client. */
+const CALLERS = new WeakMap();
+
+/** Returns a client whose requests all act for the user of its first request. Every operation that takes several
+ *  requests must use such a client.
+ *  @type {(db: KissVDB) => KissVDB} */
+function keepUser(db) {
+  const caller = CALLERS.get(db);
+  if (typeof caller?.options.key !== 'function' || caller.user) return db;
+  const kept = db.with({});
+  /** @type {Caller} */ (CALLERS.get(kept)).user = {};
+  return kept;
+}
+
+/** Returns a string that identifies the user of a client from `keepUser`.
+ *  @type {(db: KissVDB) => Promise<string>} */
+async function keptUser(db) { return userOf(await CALLERS.get(db)?.user?.token ?? ''); }
+
+/** The API key or token of one request. Every attempt sends the same token, until a node refuses that token. */
+class Credential {
+  #options;
+  #user;
+  /** @type {Promise<string> | undefined} */ #token;
+  /** The number of attempts in a row whose token was refused. */
+  #refusals = 0;
+
+  /**
+   * @param {Options} options
+   * @param {User} [user] supplies the first token, and receives its replacements
+   */
+  constructor(options, user = {}) {
+    this.#options = options;
+    this.#user = user;
+  }
+
+  /** Returns the token for the next attempt, or '' if there is none. The first call chooses the user. */
+  token() {
+    this.#user.token ??= this.#fetch();
+    this.#token ??= this.#user.token;
+    return abortable(this.#token, this.#options.signal);
+  }
+
+  /** Adds the token to the headers of a request.
+   *  @param {Headers} headers */
+  async authorize(headers) {
+    const token = await this.token();
+    if (token) headers.set('Authorization', `Bearer ${token}`);
+  }
+
+  /** Handles the error of an attempt. It returns whether the token was refused and has been replaced.
+   *  @type {(error: unknown, attempt: Attempt) => Promise<boolean>} */
+  async replace(error, { request, writes, unknown, anyUser }) {
+    if (!(error instanceof KissVDBError) || !refusesToken(error, request)) {
+      this.#refusals = 0;
+      return false;
+    }
+    const refused = await this.token();
+    const successor = this.#successorOf(refused).catch(cause => { error.cause = cause; });
+    const fresh = await abortable(successor, this.#options.signal);
+    if (!fresh) return false;
+    const writingCall = writes && hasSQLCall(request);
+    const acceptable = anyUser ? fresh !== refused : mayReplace(refused, fresh, { writingCall, unknown });
+    if (!acceptable) return false;
+    this.#token = Promise.resolve(fresh);
+    this.#user.token = this.#token;
+    return true;
+  }
+
+  /** Reports a refused token to the program. Returns the program's next token, or '' if the call must not use it.
+   *  @param {string} refused */
+  async #successorOf(refused) {
+    if (!refused) return '';
+    await this.#options.on_refused?.(refused);
+    this.#refusals++;
+    return this.#refusals <= MAX_REPLACEMENTS ? this.#fetch() : '';
+  }
+
+  async #fetch() {
+    const { key } = this.#options, token = typeof key === 'function' ? await key() : key;
+    return token ? `${token}` : '';
+  }
+}
+
+/** Returns whether a node has refused a request in a way that another token of the same user could remedy.
+ *  @type {(error: KissVDBError, request: Attempt['request']) => boolean} */
+function refusesToken({ status, code }, request) {
+  if (status === 401) return code === 'unauthorized';
+  return status === 403 && code === 'forbidden' && hasSQLCall(request);
+}
+
+/** Returns whether a request contains the SQL statement CALL. It parses the HTTP request, so that it works for
+ *  `KissVDB.call` too.
+ *  @type {(request: Attempt['request']) => boolean} */
+function hasSQLCall(request) {
+  if (!request?.target.startsWith('/v1/sql/')) return false;
+  const body = JSON.parse(request.init.body ?? 'null');
+  return [body, body?.statements].flat().some(statement => `${statement?.sql}`.startsWith('CALL '));
 }
 
 // Single HTTP requests.
@@ -928,7 +1073,7 @@ class Combiners {
  * @param {(call: Call) => Promise<any>} alone
  */
 async function combine(caller, call, alone) {
-  const { parse, idempotency_key, key, signal } = caller.options, { shares, query, body } = call;
+  const { parse, idempotency_key, signal } = caller.options, { shares, query, body } = call;
   const reads = typeof shares === 'string', combiner = reads ? caller.combiners.reads : caller.combiners.writes;
   if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
   if (!combiner.busy) return combiner.track(alone(call));
@@ -937,19 +1082,33 @@ async function combine(caller, call, alone) {
   const element = reads ? JSON.stringify(shares) : operationOf(call, json);
   if (!element || isLarge(element)) return alone(call);
   // Fetch the token here, because it may depend on the caller's asynchronous context.
-  const credential = typeof key === 'function' ? await key() : key;
+  const credential = caller.credentialOf(call), token = await credential.token();
   signal?.throwIfAborted();
-  const groupKey = typeof key === 'function' ? renewing(`${credential}`, key) : key;
-  /** @type {SendGroup} */
-  const send = (offer, signal) => sendGroup(caller.with({ key: groupKey, signal }), combiner, reads, offer);
+  const send = inThisContext((offer, signal) => sendGroup(caller.with({ signal }), token, reads, offer));
   /** @type {(settled: Promise<void>) => Error} */
   const stray = settled => {
     caller.strays.add(/** @type {object} */ (shares), settled);
     return abortedInDoubt(signal?.reason);
   };
-  const result = await combiner.join(element, credential, send, signal, reads ? undefined : stray);
-  if (result !== SEND_ALONE) return result ?? undefined;
-  return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+  try {
+    const result = await combiner.join(element, token, send, signal, reads ? undefined : stray);
+    if (result !== SEND_ALONE) return result ?? undefined;
+  } catch (error) {
+    if (!await credential.replace(error, { writes: !reads })) throw error;
+  }
+  return alone({ ...call, credential, body: json === undefined ? undefined : new Literal(json) });
+}
+
+/** Binds one call of `send` to the current asynchronous context, on which the token function may depend. It relies on
+ *  promise callbacks running in the context in which they were registered.
+ *  @type {(send: SendGroup) => SendGroup} */
+function inThisContext(send) {
+  /** @type {(args: Parameters<SendGroup>) => void} */ let start;
+  const results = new Promise(resolve => { start = resolve; }).then(([offer, signal]) => send(offer, signal));
+  return (offer, signal) => {
+    start([offer, signal]);
+    return results;
+  };
 }
 
 /** Returns whether an element exceeds MAX_ELEMENT in UTF-8, where a code unit takes at most three bytes.
@@ -988,14 +1147,16 @@ function operationOf({ shares, query }, json) {
   return Object.keys(query ?? {}).length ? undefined : `${start}}`;
 }
 
-/** @type {(caller: Caller, combiner: Combiner, reads: boolean, offer: Offer) => Promise<any[]>} */
-async function sendGroup(caller, combiner, reads, offer) {
+/** @type {(caller: Caller, token: string, reads: boolean, offer: Offer) => Promise<any[]>} */
+async function sendGroup(caller, token, reads, offer) {
+  const combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+  const credential = new Credential(caller.options, { token: Promise.resolve(token) });
   const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
   const group = {
     body: () => (offer.renew() ? new Literal(`{"${name}":[${offer.calls.map(call => call.element)}]}`) : undefined),
     retract: () => offer.settle(),
   };
-  const call = { reads, group, uncompressed: combiner.resultLength <= SMALL_RESULT };
+  const call = { reads, group, credential, uncompressed: combiner.resultLength <= SMALL_RESULT };
   /** @type {typeof fetchWhole} */
   const fetcher = (url, init) => fetchWhole(url, init, reads ? MAX_ITEMS : undefined);
   try {
@@ -1028,10 +1189,10 @@ async function resultsOf(answer, combiner, reads) {
 }
 
 /** Returns the node's refusal if the shared request certainly had no effect and its calls may succeed when sent
- *  separately. Otherwise it returns undefined.
+ *  separately with the same token. Otherwise it returns undefined.
  *  @type {(error: any) => KissVDBError | undefined} */
 function refusalOfGroup(error) {
-  if (!(error instanceof KissVDBError)) return undefined;
+  if (!(error instanceof KissVDBError) || error.code === 'unauthorized') return undefined;
   if (error.code === 'unknown_outcome') {
     // All attempts had the same permissions, so a forbidden operation was refused every time and nothing was written.
     const { cause } = error, forbidden = cause instanceof KissVDBError && cause.code === 'forbidden';
@@ -1441,8 +1602,10 @@ const INCONCLUSIVE = [
 
 /**
  * @typedef {object} Options
- * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
- *   each request, so that it can renew a token
+ * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called at the start
+ *   of each call, which keeps that token until it is refused, and then continues only with a token of the same user
+ * @property {(token: string) => unknown} [on_refused] receives a token that a node has refused with 401, or with 403 for
+ *   an SQL CALL; it is awaited before `key` is called again, so that it can drop the token from a cache
  * @property {(connected: boolean) => unknown} [on_connection] is called with false when every node is silent or stale,
  *   and with true when a node is back; only the constructor takes this option
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
@@ -1482,6 +1645,7 @@ const INCONCLUSIVE = [
  * @property {boolean} [tentative] disables retries after `overloaded`, because the caller has a fallback
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ * @property {Credential} [credential] the token of a call that has waited before it is sent
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -1492,6 +1656,9 @@ const INCONCLUSIVE = [
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
 class Caller {
+  /** @type {User | undefined} Is set if all calls act for one user. See `keepUser`. */
+  user;
+
   /**
    * @param {Nodes} nodes
    * @param {Options} options
@@ -1512,12 +1679,17 @@ class Caller {
     const session = options.offset === undefined ? this.session : undefined;
     const caller = new Caller(this.nodes, { ...this.options, ...options }, session);
     caller.strays = this.strays;
+    if (caller.options.key === this.options.key) caller.user = this.user;
     const names = /** @type {(keyof Options)[]} */ (Object.keys(options));
     if (session && names.every(name => name === 'signal' || options[name] === this.options[name])) {
       caller.combiners = this.combiners;
     }
     return caller;
   }
+
+  /** Returns the credential of a call, which is new unless the call has waited.
+   *  @param {Call} call */
+  credentialOf(call) { return call.credential ?? new Credential(this.options, this.user); }
 
   get parse() { return this.options.parse ?? parseCounters; }
 
@@ -1531,13 +1703,15 @@ class Caller {
     return this.#dispatchAfterStrays(method, path, call);
   }
 
-  /** Waits for aborted writes to the same keys, and then sends the call. The arguments are copied first, because the
-   *  caller may change them during the wait.
+  /** Waits for aborted writes to the same keys, and then sends the call. The arguments and the token are taken first,
+   *  because they may change during the wait.
    *  @type {(method: string, path: string, call: Call) => Promise<any>} */
   async #dispatchAfterStrays(method, path, call) {
     const json = stringify(call.body, false, updatesIn(method, path, call.body));
     const copy = { ...call, query: { ...call.query }, body: json === undefined ? undefined : new Literal(json) };
-    await this.strays.wait(targetsOf(method, path, call.body), this.options.signal);
+    const targets = targetsOf(method, path, call.body);
+    copy.credential = this.credentialOf(call);
+    await Promise.all([copy.credential.token(), this.strays.wait(targets, this.options.signal)]);
     return this.#dispatch(method, path, copy);
   }
 
@@ -1570,15 +1744,16 @@ class Caller {
     const retry = this.retryPolicy(route, !reads, patience, call, allowance);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
-    let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
+    const credential = this.credentialOf(call);
+    let unknown = false, replacements = 0;
     for (let idempotencyKey = newKey(), attempts = 0; ; attempts++) {
-      const failures = attempts - route.detours, body = call.group?.body();
+      const failures = attempts - route.detours - replacements, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
       }
-      const request = await this.request(method, path, call, idempotencyKey, pinned);
-      const { headers } = request.init;
+      const request = this.request(method, path, call, idempotencyKey), { headers } = request.init;
+      await credential.authorize(headers);
       // Only the first attempt may be answered as a draft, before replication. A retry must go through the Raft log,
       // which decides which attempt counts.
       if (attempts === 0 && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
@@ -1594,7 +1769,10 @@ class Caller {
         connection.close(); // The node needs no probes while the call waits for its next attempt.
         allowance.note(error);
         const code = error instanceof KissVDBError ? error.code : undefined;
-        if (error === STALE) {
+        // The calls of a group replace their tokens separately, unless the shared request may have taken effect.
+        if ((unknown || !call.group) && await credential.replace(error, { request, writes: !reads, unknown })) {
+          replacements++;
+        } else if (error === STALE) {
           await route.detour(connection.node);
         } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
@@ -1602,8 +1780,7 @@ class Caller {
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
-          const unknown = await retry(connection.node, error);
-          if (unknown) pinned = headers.get('Authorization') ?? '';
+          unknown = await retry(connection.node, error);
         }
       } finally {
         connection.close();
@@ -1612,18 +1789,16 @@ class Caller {
   }
 
   /**
-   * Builds the request for the next attempt. Reads carry their options in the query string, because a custom header
-   * would cost a CORS preflight for each URL.
+   * Builds the request for the next attempt, without its token. Reads carry their options in the query string, because
+   * a custom header would cost a CORS preflight for each URL.
    * @param {string} method
    * @param {string} path
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
-   * @param {string} [pinned] the Authorization of an attempt that may have taken effect; it is sent again unless the
-   *   client has a credential of the same bearer
    */
-  async request(method, path, call, idempotencyKey, pinned) {
+  request(method, path, call, idempotencyKey) {
     const { query, body, reads = method === 'GET', accept, uncompressed, step } = call;
-    const { key, consistency } = this.options;
+    const { consistency } = this.options;
     const freshness = { consistency, min_offset: this.requiredOffset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
     for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
@@ -1631,13 +1806,6 @@ class Caller {
       if (value !== undefined) search.set(name, text);
     }
     const headers = new Headers();
-    try {
-      if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
-    } catch (error) {
-      if (!pinned) throw error;
-    }
-    const renewed = headers.get('Authorization');
-    if (pinned && !(renewed && sameBearer(pinned, renewed))) headers.set('Authorization', pinned);
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
@@ -1877,8 +2045,9 @@ async function* findMatching(db, fetchPage, member, { limit, ...query }) {
 /** Repeats a request, which deletes up to 10,000 items, until nothing matches.
  *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
 async function deleteMatching(db, path, filter) {
+  const kept = keepUser(db);
   for (let deleted = 0, round = 0; ; round++) {
-    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
+    const result = await kept.call('POST', path, { body: checkValues({ filter }), round });
     deleted += result.deleted;
     if (!result.more) return deleted;
   }
@@ -1997,7 +2166,7 @@ export class Documents {
   /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
    *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
   async update(id, change, options = {}) {
-    const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
+    const db = keepUser(this.db), { name } = this, target = path`/v1/doc/${name}/${id}`;
     // Nodes of version 0.2 report a document's expiry only if the document is read as a key.
     const key = `doc:${name}:${id}`;
     const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${key}`, call).catch(error => {
@@ -2022,9 +2191,9 @@ export class Documents {
    */
   async *find(filter = {}, options = {}) {
     const query = { ...checkOptions(options, ['sort', 'fields', 'limit']), filter };
-    const target = path`/v1/doc/${this.name}/find`;
-    const fetchPage = (/** @type {object} */ body) => this.db.call('POST', target, { body, reads: true });
-    yield* findMatching(this.db, fetchPage, 'documents', checkValues(query));
+    const db = keepUser(this.db), target = path`/v1/doc/${this.name}/find`;
+    const fetchPage = (/** @type {object} */ body) => db.call('POST', target, { body, reads: true });
+    yield* findMatching(db, fetchPage, 'documents', checkValues(query));
   }
 
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
@@ -2451,6 +2620,10 @@ class Reconnector {
   #path;
   #route;
   #retry;
+  #credential;
+  /** Whether the last attempt has ended with the replacement of its token. */
+  #replaced = false;
+  /** @type {ReturnType<Caller['request']> | undefined} */ #request;
   /** When the stream stops waiting for the token's limit on open streams, if no node has accepted it. */
   #openBy;
   #accepted = false;
@@ -2472,6 +2645,7 @@ class Reconnector {
     this.#caller = caller;
     this.#method = method;
     this.#path = path;
+    this.#credential = this.#newCredential();
     this.#route = new Route(caller, 'pinned');
     // Until a node has accepted a live query, it is retried only as long as any other query.
     const patience = new Patience(path === LIVE_PATH ? caller.options.retry_ms : undefined);
@@ -2483,15 +2657,24 @@ class Reconnector {
    *  @param {Call} call */
   async request(call) {
     await thisPage.shown(this.#caller.options.signal);
-    const key = await this.#credential();
-    return this.#caller.with({ key }).request(this.#method, this.#path, call);
+    // A stream that has been open reconnects with the program's current token.
+    if (this.#accepted && !this.#replaced) this.#credential = this.#newCredential();
+    this.#replaced = false;
+    this.#request = this.#caller.request(this.#method, this.#path, call);
+    await this.#credential.authorize(this.#request.init.headers);
+    return this.#request;
+  }
+
+  #newCredential() {
+    const { options, user } = this.#caller;
+    return new Credential({ ...options, key: () => this.#fetchToken() }, user);
   }
 
   /** Returns the API key or token. Once a node has accepted the stream, the token function is retried without limit,
    *  unless it throws a KissVDBError that is not retryable. */
-  async #credential() {
+  async #fetchToken() {
     const { key, signal } = this.#caller.options;
-    if (typeof key !== 'function') return key;
+    if (typeof key !== 'function') return key ?? '';
     for (let attempts = 1; ; attempts++) {
       try {
         return await key();
@@ -2525,6 +2708,9 @@ class Reconnector {
   /** Waits until the next connection is due, or throws the error that ends the stream.
    *  @type {(node: Node, error: unknown) => Promise<unknown>} */
   async recover(node, error) {
+    const anyUser = this.#accepted && !this.#caller.user;
+    this.#replaced = await this.#credential.replace(error, { request: this.#request, anyUser });
+    if (this.#replaced) return undefined;
     const code = error instanceof KissVDBError ? error.code : undefined;
     if (code === 'not_found' && this.#path === LIVE_PATH) return this.#seekLiveQueries(node, error);
     this.#candidates = undefined;
@@ -2940,7 +3126,7 @@ async function* subscribe(caller, method, path, feed) {
   const { session, options: { signal } } = caller;
   for (const reconnector = new Reconnector(caller, method, path); ;) {
     const from = feed.at;
-    const request = await abortable(reconnector.request(feed.call()), signal);
+    const request = await reconnector.request(feed.call());
     const connection = await reconnector.connect();
     try {
       const response = await caller.attempt(connection, request, fetchStream);
@@ -3739,7 +3925,8 @@ export class Queue {
   /** @type {KissVDB} */ #db;
   /** @type {Options} */ #options;
   /** @type {Jobs} */ #jobs;
-  /** @type {Waiters} */ #waiters;
+  /** @type {Map<string, Waiters>} The waiters of each user, because users may see different jobs. */
+  #waiters = new Map();
 
   /**
    * @param {KissVDB} db
@@ -3748,7 +3935,7 @@ export class Queue {
    * @param {number} max_attempts
    */
   constructor(db, options, name, max_attempts) {
-    [this.#db, this.#options, this.#waiters] = [db, options, new Waiters(db, name)];
+    [this.#db, this.#options] = [db, options];
     this.#jobs = new Jobs(db.with({ signal: undefined }).documents(name), max_attempts);
     this.name = name;
   }
@@ -3776,8 +3963,27 @@ export class Queue {
   async claim(timeout_ms, options = {}) {
     const { signal, deadline } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, 1);
-    const claim = () => shielded(() => this.#jobs.claim(timeout_ms), giveBack, signal);
-    return await claim() ?? this.#waiters.wait(claim, deadline, signal);
+    const queue = this.#keepUser(), claim = () => shielded(() => queue.#jobs.claim(timeout_ms), giveBack, signal);
+    return await claim() ?? queue.#wait(claim, deadline, signal);
+  }
+
+  /** Returns a queue whose claims and jobs all act for one user.
+   *  @returns {Queue<T>} */
+  #keepUser() {
+    const db = keepUser(this.#db);
+    if (db === this.#db) return this;
+    const queue = new Queue(db, this.#options, this.name, this.#jobs.maxAttempts);
+    queue.#waiters = this.#waiters;
+    return queue;
+  }
+
+  /** Waits for a job together with the other waiters of the same user.
+   *  @type {(claim: () => Promise<Job | undefined>, deadline: number, signal?: AbortSignal) => Promise<Job | undefined>} */
+  async #wait(claim, deadline, signal) {
+    const user = await keptUser(this.#db);
+    const waiters = this.#waiters.get(user) ?? new Waiters(this.#db, this.name, () => this.#waiters.delete(user));
+    this.#waiters.set(user, waiters);
+    return waiters.wait(claim, deadline, signal);
   }
 
   /**
@@ -3796,12 +4002,13 @@ export class Queue {
     const { signal } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, MIN_LEASE);
     if (typeof handle !== 'function') throw invalid('handle must be a function');
-    for (let job = await this.claim(timeout_ms, options); job;) {
-      const next = await this.#run(job, timeout_ms, handle, signal).catch(error => {
+    const queue = this.#keepUser();
+    for (let job = await queue.claim(timeout_ms, options); job;) {
+      const next = await queue.#run(job, timeout_ms, handle, signal).catch(error => {
         if (error?.code !== 'claim_lost') throw error;
         console.warn(`kissvdb: ${error.message}`);
       });
-      job = next ?? await this.claim(timeout_ms, options);
+      job = next ?? await queue.claim(timeout_ms, options);
     }
   }
 
@@ -3874,10 +4081,12 @@ class Waiters {
   /**
    * @param {KissVDB} db
    * @param {string} collection
+   * @param {() => void} onEmpty is called when the last waiter has left, after which this object must not be used
    */
-  constructor(db, collection) {
+  constructor(db, collection, onEmpty) {
     this.db = db;
     this.collection = collection;
+    this.onEmpty = onEmpty;
   }
 
   /** Calls `claim` whenever it is this waiter's turn, until it returns a job or the deadline passes.
@@ -3907,7 +4116,7 @@ class Waiters {
       this.#waiters[0]?.alarm?.abort();
       if (!this.#waiters.length) {
         this.#watch?.abort();
-        [this.#watch, this.#due] = [undefined, Infinity];
+        this.onEmpty();
       }
     }
   }
@@ -4028,7 +4237,7 @@ class StreamCursor {
       this.at = Number(headers.get('Kiss-Offset'));
       this.cluster = this.#responder;
     }
-    const granted = grants(credential);
+    const granted = grantsOf(credential);
     this.#outdated ||= this.#connected && granted !== this.#grants;
     this.#grants = granted;
     this.#connected = true;
@@ -4098,19 +4307,6 @@ class StreamCursor {
  *  @type {(cluster: string, parent: string) => boolean} */
 function restoredFrom(cluster, parent) { return cluster.length === 32 && parent.startsWith(cluster.slice(10, 18)); }
 
-/** Returns a string that is equal for credentials that grant the same access: the claims of a token, except those
- *  that a renewal changes.
- *  @param {string} credential */
-function grants(credential) {
-  try {
-    const claims = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
-    const lasting = Object.entries(claims).filter(([name]) => !['exp', 'iat', 'nbf', 'jti'].includes(name));
-    return JSON.stringify(lasting.sort());
-  } catch {
-    return credential;
-  }
-}
-
 // Batches of vectors, which may take several requests.
 
 /** These are the nodes' default values of MAX_VECTOR_BATCH and MAX_BODY_BYTES. */
@@ -4121,6 +4317,7 @@ const MAX_BATCH_ITEMS = 256, MAX_BATCH_BYTES = 16 << 20;
 async function writeBatch(db, path, member, list) {
   if (!Array.isArray(list)) throw invalid(`${member} must be an array`);
   const items = [...list], results = []; // The caller may reuse its array during the call.
+  const kept = keepUser(db);
   for (let size = MAX_BATCH_ITEMS, start = 0; start < items.length;) {
     size = Math.min(size, items.length - start);
     try {
@@ -4128,7 +4325,7 @@ async function writeBatch(db, path, member, list) {
       if (size > 1 && new TextEncoder().encode(json).length > MAX_BATCH_BYTES) {
         throw new KissVDBError({ error: 'payload_too_large', message: 'the batch is too large' });
       }
-      results.push(...(await db.call('POST', path, { body: new Literal(json), round: start })).results);
+      results.push(...(await kept.call('POST', path, { body: new Literal(json), round: start })).results);
       start += size;
     } catch (error) {
       if (!(error instanceof KissVDBError)) throw error;
@@ -4186,12 +4383,12 @@ export class Vectors {
    *  accepted if it has the same dimension and metric.
    *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean', options?: {exist_ok?: boolean}) => Promise<void>} */
   async create(dim, metric = 'cosine', options = {}) {
-    const { exist_ok } = checkOptions(options, ['exist_ok']);
+    const { exist_ok } = checkOptions(options, ['exist_ok']), db = keepUser(this.db);
     try {
-      return await this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
+      return await db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
     } catch (/** @type {any} */ error) {
       if (!exist_ok || error?.code !== 'already_exists') throw error;
-      const existing = await this.db.with({ consistency: 'linearizable' }).vectors(this.name).describe();
+      const existing = await db.with({ consistency: 'linearizable' }).vectors(this.name).describe();
       if (existing.dim === dim && existing.metric === metric) return undefined;
       error.message = `collection ${this.name} exists with dim ${existing.dim} and metric ${existing.metric}, `
         + `not dim ${dim} and metric ${metric}`;
@@ -4257,7 +4454,8 @@ export class Vectors {
    */
   async *find(filter = {}, options = {}) {
     const query = { ...checkOptions(options, ['limit', 'include_vector']), filter };
-    yield* findMatching(this.db, body => this.#findPage(body), 'points', query);
+    const kept = new Vectors(keepUser(this.db), this.name);
+    yield* findMatching(this.db, body => kept.#findPage(body), 'points', query);
   }
 
   /** Returns the number of points whose metadata matches.
@@ -4398,9 +4596,11 @@ export class KissVDB {
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
     checkStatementTimeout(options?.statement_timeout_ms);
+    checkCallback('on_refused', options?.on_refused);
     checkCallback('on_connection', options?.on_connection);
     const nodes = new Nodes([endpoints].flat(), options?.on_connection);
     this.#caller = new Caller(nodes, { retry_ms: 60_000, page_size: 100, ...options });
+    CALLERS.set(this, this.#caller);
   }
 
   /**
@@ -4414,6 +4614,7 @@ export class KissVDB {
     if (options.on_connection) throw invalid('on_connection is an option of the constructor, not of with()');
     const client = new KissVDB(this.#caller.nodes.current.url, { ...this.#options, ...options });
     client.#caller = this.#caller.with(options);
+    CALLERS.set(client, client.#caller);
     return client;
   }
 
@@ -4470,9 +4671,9 @@ export class KissVDB {
    * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
    */
   async update(key, change, options = {}) {
-    const target = path`/v1/state/${key}`;
-    const { written, value } = await update(call => this.call('GET', target, call), change, options, (value, call) => (
-      this.call('PUT', target, { ...call, body: { value } })
+    const db = keepUser(this), target = path`/v1/state/${key}`;
+    const { written, value } = await update(call => db.call('GET', target, call), change, options, (value, call) => (
+      db.call('PUT', target, { ...call, body: { value } })
     ));
     return { ...written, value };
   }
@@ -4480,9 +4681,9 @@ export class KissVDB {
   /** Yields the items whose keys start with `prefix`, in byte order of the keys.
    *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
   async *list(prefix = '') {
-    const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
+    const db = keepUser(this), limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
     for (let after, page; !page || page.length === limit; after = page.at(-1)?.key) {
-      page = await this.call('GET', '/v1/state', { query: { prefix, limit, after } });
+      page = await db.call('GET', '/v1/state', { query: { prefix, limit, after } });
       yield* page;
     }
   }
@@ -4523,7 +4724,7 @@ export class KissVDB {
     if (typeof name !== 'string' || !name) throw invalid('a lock name must be a non-empty string');
     checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
     const db = this.with({ signal: undefined, consistency: undefined, parse: undefined, combine: false });
-    return Lock.acquire(db, name, ttl_ms, deadline, signal);
+    return Lock.acquire(keepUser(db), name, ttl_ms, deadline, signal);
   }
 
   /**
@@ -4609,8 +4810,9 @@ export class KissVDB {
     // The signal must not abort the request, because releasing the write lock requires the transaction id from the
     // response.
     const step = { announcesDrafts: this.#options.drafts !== false, caller: this.#options.signal };
-    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
-      ({ transaction }) => new Transaction(this, transaction, step),
+    const db = keepUser(this);
+    const send = () => db.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
+      ({ transaction }) => new Transaction(db, transaction, step),
       // Beginning a transaction writes no data, so report the cause instead of an unknown outcome.
       error => { throw error?.code === 'unknown_outcome' ? error.cause : error; },
     );
@@ -4628,9 +4830,10 @@ export class KissVDB {
    * @type {(operations: Operation[]) => Promise<any[]>}
    */
   async commit(operations) {
+    const db = keepUser(this);
     for (;;) {
       try {
-        const results = await this.#commit(operations);
+        const results = await db.#commit(operations);
         operations.forEach(operation => CLAIMS.get(operation)?.acknowledged());
         return results;
       } catch (/** @type {any} */ error) {

@@ -1,5 +1,6 @@
 // Batches of vectors, which may take several requests.
 
+import { keepUser } from './credential.js';
 import { KissVDBError, invalid } from './error.js';
 import { Literal, stringify } from './json.js';
 
@@ -14,6 +15,7 @@ const MAX_BATCH_ITEMS = 256, MAX_BATCH_BYTES = 16 << 20;
 export async function writeBatch(db, path, member, list) {
   if (!Array.isArray(list)) throw invalid(`${member} must be an array`);
   const items = [...list], results = []; // The caller may reuse its array during the call.
+  const kept = keepUser(db);
   for (let size = MAX_BATCH_ITEMS, start = 0; start < items.length;) {
     size = Math.min(size, items.length - start);
     try {
@@ -21,7 +23,7 @@ export async function writeBatch(db, path, member, list) {
       if (size > 1 && new TextEncoder().encode(json).length > MAX_BATCH_BYTES) {
         throw new KissVDBError({ error: 'payload_too_large', message: 'the batch is too large' });
       }
-      results.push(...(await db.call('POST', path, { body: new Literal(json), round: start })).results);
+      results.push(...(await kept.call('POST', path, { body: new Literal(json), round: start })).results);
       start += size;
     } catch (error) {
       if (!(error instanceof KissVDBError)) throw error;

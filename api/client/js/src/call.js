@@ -3,7 +3,7 @@
 import { Allowance, isOverload } from './budget.js';
 import { KissVDBError, ProxyError, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
-import { sameBearer } from './credential.js';
+import { Credential } from './credential.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
 import { Patience, statementTimeout } from './patience.js';
@@ -13,6 +13,7 @@ import { Strays, targetsOf } from './strays.js';
 import { uuid } from './uuid.js';
 import { sleep } from './wait.js';
 
+/** @typedef {import('./credential.js').User} User */
 /** @typedef {import('./http.js').Answer} Answer */
 /** @typedef {import('./http.js').Init} Init */
 /** @typedef {import('./journal.js').Step} Step */
@@ -47,8 +48,10 @@ const INCONCLUSIVE = [
 
 /**
  * @typedef {object} Options
- * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
- *   each request, so that it can renew a token
+ * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called at the start
+ *   of each call, which keeps that token until it is refused, and then continues only with a token of the same user
+ * @property {(token: string) => unknown} [on_refused] receives a token that a node has refused with 401, or with 403 for
+ *   an SQL CALL; it is awaited before `key` is called again, so that it can drop the token from a cache
  * @property {(connected: boolean) => unknown} [on_connection] is called with false when every node is silent or stale,
  *   and with true when a node is back; only the constructor takes this option
  * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
@@ -88,6 +91,7 @@ const INCONCLUSIVE = [
  * @property {boolean} [tentative] disables retries after `overloaded`, because the caller has a fallback
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ * @property {Credential} [credential] the token of a call that has waited before it is sent
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -98,6 +102,9 @@ const INCONCLUSIVE = [
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
 export class Caller {
+  /** @type {User | undefined} Is set if all calls act for one user. See `keepUser`. */
+  user;
+
   /**
    * @param {Nodes} nodes
    * @param {Options} options
@@ -118,12 +125,17 @@ export class Caller {
     const session = options.offset === undefined ? this.session : undefined;
     const caller = new Caller(this.nodes, { ...this.options, ...options }, session);
     caller.strays = this.strays;
+    if (caller.options.key === this.options.key) caller.user = this.user;
     const names = /** @type {(keyof Options)[]} */ (Object.keys(options));
     if (session && names.every(name => name === 'signal' || options[name] === this.options[name])) {
       caller.combiners = this.combiners;
     }
     return caller;
   }
+
+  /** Returns the credential of a call, which is new unless the call has waited.
+   *  @param {Call} call */
+  credentialOf(call) { return call.credential ?? new Credential(this.options, this.user); }
 
   get parse() { return this.options.parse ?? parseCounters; }
 
@@ -137,13 +149,15 @@ export class Caller {
     return this.#dispatchAfterStrays(method, path, call);
   }
 
-  /** Waits for aborted writes to the same keys, and then sends the call. The arguments are copied first, because the
-   *  caller may change them during the wait.
+  /** Waits for aborted writes to the same keys, and then sends the call. The arguments and the token are taken first,
+   *  because they may change during the wait.
    *  @type {(method: string, path: string, call: Call) => Promise<any>} */
   async #dispatchAfterStrays(method, path, call) {
     const json = stringify(call.body, false, updatesIn(method, path, call.body));
     const copy = { ...call, query: { ...call.query }, body: json === undefined ? undefined : new Literal(json) };
-    await this.strays.wait(targetsOf(method, path, call.body), this.options.signal);
+    const targets = targetsOf(method, path, call.body);
+    copy.credential = this.credentialOf(call);
+    await Promise.all([copy.credential.token(), this.strays.wait(targets, this.options.signal)]);
     return this.#dispatch(method, path, copy);
   }
 
@@ -176,15 +190,16 @@ export class Caller {
     const retry = this.retryPolicy(route, !reads, patience, call, allowance);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
-    let pinned = ''; // This holds the last attempt's credential once the write may have taken effect.
+    const credential = this.credentialOf(call);
+    let unknown = false, replacements = 0;
     for (let idempotencyKey = newKey(), attempts = 0; ; attempts++) {
-      const failures = attempts - route.detours, body = call.group?.body();
+      const failures = attempts - route.detours - replacements, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
       }
-      const request = await this.request(method, path, call, idempotencyKey, pinned);
-      const { headers } = request.init;
+      const request = this.request(method, path, call, idempotencyKey), { headers } = request.init;
+      await credential.authorize(headers);
       // Only the first attempt may be answered as a draft, before replication. A retry must go through the Raft log,
       // which decides which attempt counts.
       if (attempts === 0 && call.step?.after && call.step.mayDraft) headers.set('Kiss-Drafts', 'allow');
@@ -200,7 +215,10 @@ export class Caller {
         connection.close(); // The node needs no probes while the call waits for its next attempt.
         allowance.note(error);
         const code = error instanceof KissVDBError ? error.code : undefined;
-        if (error === STALE) {
+        // The calls of a group replace their tokens separately, unless the shared request may have taken effect.
+        if ((unknown || !call.group) && await credential.replace(error, { request, writes: !reads, unknown })) {
+          replacements++;
+        } else if (error === STALE) {
           await route.detour(connection.node);
         } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // The local clock is wrong. The new key uses the skew learned from the response.
@@ -208,8 +226,7 @@ export class Caller {
         } else if (code === 'drafts_missing' && call.step?.redo) {
           await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
-          const unknown = await retry(connection.node, error);
-          if (unknown) pinned = headers.get('Authorization') ?? '';
+          unknown = await retry(connection.node, error);
         }
       } finally {
         connection.close();
@@ -218,18 +235,16 @@ export class Caller {
   }
 
   /**
-   * Builds the request for the next attempt. Reads carry their options in the query string, because a custom header
-   * would cost a CORS preflight for each URL.
+   * Builds the request for the next attempt, without its token. Reads carry their options in the query string, because
+   * a custom header would cost a CORS preflight for each URL.
    * @param {string} method
    * @param {string} path
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
-   * @param {string} [pinned] the Authorization of an attempt that may have taken effect; it is sent again unless the
-   *   client has a credential of the same bearer
    */
-  async request(method, path, call, idempotencyKey, pinned) {
+  request(method, path, call, idempotencyKey) {
     const { query, body, reads = method === 'GET', accept, uncompressed, step } = call;
-    const { key, consistency } = this.options;
+    const { consistency } = this.options;
     const freshness = { consistency, min_offset: this.requiredOffset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
     for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
@@ -237,13 +252,6 @@ export class Caller {
       if (value !== undefined) search.set(name, text);
     }
     const headers = new Headers();
-    try {
-      if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
-    } catch (error) {
-      if (!pinned) throw error;
-    }
-    const renewed = headers.get('Authorization');
-    if (pinned && !(renewed && sameBearer(pinned, renewed))) headers.set('Authorization', pinned);
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);

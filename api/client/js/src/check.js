@@ -6,7 +6,7 @@ import { Literal } from './json.js';
 /** The valid field names of objects in which the nodes would not notice an unknown field. */
 export const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms', 'on_connection'],
+    'learn', 'membership', 'combine', 'drafts', 'parse', 'statement_timeout_ms', 'on_refused', 'on_connection'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],

@@ -4,6 +4,7 @@ import { IDLE_TIMEOUT, linesOf, textOf } from './body.js';
 import { Caller, path } from './call.js';
 import { OPTIONS, checkCallback, checkDuration, checkOptions, checkValues, refuseOptions } from './check.js';
 import { mayShare } from './combine.js';
+import { CALLERS, keepUser } from './credential.js';
 import { Documents } from './documents.js';
 import { invalid, orUndefined } from './error.js';
 import { fetchStream } from './http.js';
@@ -58,9 +59,11 @@ export class KissVDB {
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
     checkStatementTimeout(options?.statement_timeout_ms);
+    checkCallback('on_refused', options?.on_refused);
     checkCallback('on_connection', options?.on_connection);
     const nodes = new Nodes([endpoints].flat(), options?.on_connection);
     this.#caller = new Caller(nodes, { retry_ms: 60_000, page_size: 100, ...options });
+    CALLERS.set(this, this.#caller);
   }
 
   /**
@@ -74,6 +77,7 @@ export class KissVDB {
     if (options.on_connection) throw invalid('on_connection is an option of the constructor, not of with()');
     const client = new KissVDB(this.#caller.nodes.current.url, { ...this.#options, ...options });
     client.#caller = this.#caller.with(options);
+    CALLERS.set(client, client.#caller);
     return client;
   }
 
@@ -130,9 +134,9 @@ export class KissVDB {
    * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
    */
   async update(key, change, options = {}) {
-    const target = path`/v1/state/${key}`;
-    const { written, value } = await update(call => this.call('GET', target, call), change, options, (value, call) => (
-      this.call('PUT', target, { ...call, body: { value } })
+    const db = keepUser(this), target = path`/v1/state/${key}`;
+    const { written, value } = await update(call => db.call('GET', target, call), change, options, (value, call) => (
+      db.call('PUT', target, { ...call, body: { value } })
     ));
     return { ...written, value };
   }
@@ -140,9 +144,9 @@ export class KissVDB {
   /** Yields the items whose keys start with `prefix`, in byte order of the keys.
    *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
   async *list(prefix = '') {
-    const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
+    const db = keepUser(this), limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
     for (let after, page; !page || page.length === limit; after = page.at(-1)?.key) {
-      page = await this.call('GET', '/v1/state', { query: { prefix, limit, after } });
+      page = await db.call('GET', '/v1/state', { query: { prefix, limit, after } });
       yield* page;
     }
   }
@@ -183,7 +187,7 @@ export class KissVDB {
     if (typeof name !== 'string' || !name) throw invalid('a lock name must be a non-empty string');
     checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
     const db = this.with({ signal: undefined, consistency: undefined, parse: undefined, combine: false });
-    return Lock.acquire(db, name, ttl_ms, deadline, signal);
+    return Lock.acquire(keepUser(db), name, ttl_ms, deadline, signal);
   }
 
   /**
@@ -269,8 +273,9 @@ export class KissVDB {
     // The signal must not abort the request, because releasing the write lock requires the transaction id from the
     // response.
     const step = { announcesDrafts: this.#options.drafts !== false, caller: this.#options.signal };
-    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
-      ({ transaction }) => new Transaction(this, transaction, step),
+    const db = keepUser(this);
+    const send = () => db.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
+      ({ transaction }) => new Transaction(db, transaction, step),
       // Beginning a transaction writes no data, so report the cause instead of an unknown outcome.
       error => { throw error?.code === 'unknown_outcome' ? error.cause : error; },
     );
@@ -288,9 +293,10 @@ export class KissVDB {
    * @type {(operations: Operation[]) => Promise<any[]>}
    */
   async commit(operations) {
+    const db = keepUser(this);
     for (;;) {
       try {
-        const results = await this.#commit(operations);
+        const results = await db.#commit(operations);
         operations.forEach(operation => CLAIMS.get(operation)?.acknowledged());
         return results;
       } catch (/** @type {any} */ error) {

@@ -1,7 +1,7 @@
 // Combines concurrent calls: reads into one batch_get, and writes into one transaction.
 
 import { Combiner, SEND_ALONE } from './combiner.js';
-import { renewing } from './credential.js';
+import { Credential } from './credential.js';
 import { KissVDBError } from './error.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
@@ -39,7 +39,7 @@ export class Combiners {
  * @param {(call: Call) => Promise<any>} alone
  */
 export async function combine(caller, call, alone) {
-  const { parse, idempotency_key, key, signal } = caller.options, { shares, query, body } = call;
+  const { parse, idempotency_key, signal } = caller.options, { shares, query, body } = call;
   const reads = typeof shares === 'string', combiner = reads ? caller.combiners.reads : caller.combiners.writes;
   if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
   if (!combiner.busy) return combiner.track(alone(call));
@@ -48,19 +48,33 @@ export async function combine(caller, call, alone) {
   const element = reads ? JSON.stringify(shares) : operationOf(call, json);
   if (!element || isLarge(element)) return alone(call);
   // Fetch the token here, because it may depend on the caller's asynchronous context.
-  const credential = typeof key === 'function' ? await key() : key;
+  const credential = caller.credentialOf(call), token = await credential.token();
   signal?.throwIfAborted();
-  const groupKey = typeof key === 'function' ? renewing(`${credential}`, key) : key;
-  /** @type {SendGroup} */
-  const send = (offer, signal) => sendGroup(caller.with({ key: groupKey, signal }), combiner, reads, offer);
+  const send = inThisContext((offer, signal) => sendGroup(caller.with({ signal }), token, reads, offer));
   /** @type {(settled: Promise<void>) => Error} */
   const stray = settled => {
     caller.strays.add(/** @type {object} */ (shares), settled);
     return abortedInDoubt(signal?.reason);
   };
-  const result = await combiner.join(element, credential, send, signal, reads ? undefined : stray);
-  if (result !== SEND_ALONE) return result ?? undefined;
-  return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+  try {
+    const result = await combiner.join(element, token, send, signal, reads ? undefined : stray);
+    if (result !== SEND_ALONE) return result ?? undefined;
+  } catch (error) {
+    if (!await credential.replace(error, { writes: !reads })) throw error;
+  }
+  return alone({ ...call, credential, body: json === undefined ? undefined : new Literal(json) });
+}
+
+/** Binds one call of `send` to the current asynchronous context, on which the token function may depend. It relies on
+ *  promise callbacks running in the context in which they were registered.
+ *  @type {(send: SendGroup) => SendGroup} */
+function inThisContext(send) {
+  /** @type {(args: Parameters<SendGroup>) => void} */ let start;
+  const results = new Promise(resolve => { start = resolve; }).then(([offer, signal]) => send(offer, signal));
+  return (offer, signal) => {
+    start([offer, signal]);
+    return results;
+  };
 }
 
 /** Returns whether an element exceeds MAX_ELEMENT in UTF-8, where a code unit takes at most three bytes.
@@ -99,14 +113,16 @@ function operationOf({ shares, query }, json) {
   return Object.keys(query ?? {}).length ? undefined : `${start}}`;
 }
 
-/** @type {(caller: Caller, combiner: Combiner, reads: boolean, offer: Offer) => Promise<any[]>} */
-async function sendGroup(caller, combiner, reads, offer) {
+/** @type {(caller: Caller, token: string, reads: boolean, offer: Offer) => Promise<any[]>} */
+async function sendGroup(caller, token, reads, offer) {
+  const combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+  const credential = new Credential(caller.options, { token: Promise.resolve(token) });
   const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
   const group = {
     body: () => (offer.renew() ? new Literal(`{"${name}":[${offer.calls.map(call => call.element)}]}`) : undefined),
     retract: () => offer.settle(),
   };
-  const call = { reads, group, uncompressed: combiner.resultLength <= SMALL_RESULT };
+  const call = { reads, group, credential, uncompressed: combiner.resultLength <= SMALL_RESULT };
   /** @type {typeof fetchWhole} */
   const fetcher = (url, init) => fetchWhole(url, init, reads ? MAX_ITEMS : undefined);
   try {
@@ -139,10 +155,10 @@ async function resultsOf(answer, combiner, reads) {
 }
 
 /** Returns the node's refusal if the shared request certainly had no effect and its calls may succeed when sent
- *  separately. Otherwise it returns undefined.
+ *  separately with the same token. Otherwise it returns undefined.
  *  @type {(error: any) => KissVDBError | undefined} */
 function refusalOfGroup(error) {
-  if (!(error instanceof KissVDBError)) return undefined;
+  if (!(error instanceof KissVDBError) || error.code === 'unauthorized') return undefined;
   if (error.code === 'unknown_outcome') {
     // All attempts had the same permissions, so a forbidden operation was refused every time and nothing was written.
     const { cause } = error, forbidden = cause instanceof KissVDBError && cause.code === 'forbidden';

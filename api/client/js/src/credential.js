@@ -1,51 +1,121 @@
-// The renewal of a token between the attempts of a request.
+// The token of a call, which keeps its user even if the program's token function changes users.
+
+import { mayReplace, userOf } from './claims.js';
+import { KissVDBError } from './error.js';
+import { abortable } from './wait.js';
+
+/** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./call.js').Options} Options */
+/** @typedef {import('./client.js').KissVDB} KissVDB */
+
+/** @typedef {{token?: Promise<string>}} User holds the latest token of the requests that must act for one user */
 
 /**
- * Returns the token function for a shared request. That function returns `token` first, and then renewed tokens with
- * the same subject and permissions. Any other token has a different namespace of idempotency keys, so a write retried
- * with it could take effect twice.
- * @param {string} token
- * @param {() => string | Promise<string>} key is called in the asynchronous context in which `renewing` was called
+ * @typedef {object} Attempt what decides whether a request may be repeated with another token
+ * @property {{target: string, init: {body?: string}}} [request] may be omitted if it contains no SQL
+ * @property {boolean} [writes]
+ * @property {boolean} [unknown] whether an earlier attempt may have taken effect
+ * @property {boolean} [anyUser] whether the token of another user is acceptable
  */
-export function renewing(token, key) {
-  const fresh = inThisContext(async () => key());
-  let calls = 0;
-  return async () => {
-    if (calls++ === 0) return token;
-    const next = await fresh().catch(() => token); // One caller's failing token function must not fail the other calls.
-    if (sameBearer(next, token)) token = next;
-    return token;
-  };
+
+/** How often in a row a call replaces a refused token. */
+const MAX_REPLACEMENTS = 2;
+
+/** @type {WeakMap<KissVDB, Caller>} The Caller of each client. */
+export const CALLERS = new WeakMap();
+
+/** Returns a client whose requests all act for the user of its first request. Every operation that takes several
+ *  requests must use such a client.
+ *  @type {(db: KissVDB) => KissVDB} */
+export function keepUser(db) {
+  const caller = CALLERS.get(db);
+  if (typeof caller?.options.key !== 'function' || caller.user) return db;
+  const kept = db.with({});
+  /** @type {Caller} */ (CALLERS.get(kept)).user = {};
+  return kept;
 }
 
-/** Binds `work` to the current asynchronous context. It relies on promise callbacks running in the context in which
- *  they were registered.
- *  @type {(work: () => Promise<string>) => () => Promise<string>} */
-function inThisContext(work) {
-  let start = () => {};
-  /** @type {() => Promise<string>} */
-  const prepare = () => new Promise(resolve => { start = () => resolve(undefined); }).then(() => {
-    result = prepare();
-    return work();
-  });
-  let result = prepare();
-  return () => {
-    start();
-    return result;
-  };
-}
+/** Returns a string that identifies the user of a client from `keepUser`.
+ *  @type {(db: KissVDB) => Promise<string>} */
+export async function keptUser(db) { return userOf(await CALLERS.get(db)?.user?.token ?? ''); }
 
-/** Returns whether credentials `a` and `b` have the same namespace of idempotency keys.
- *  @type {(a: string, b: string) => boolean} */
-export function sameBearer(a, b) { return bearerOf(a) === bearerOf(b); }
+/** The API key or token of one request. Every attempt sends the same token, until a node refuses that token. */
+export class Credential {
+  #options;
+  #user;
+  /** @type {Promise<string> | undefined} */ #token;
+  /** The number of attempts in a row whose token was refused. */
+  #refusals = 0;
 
-/** Returns a string that is equal for credentials with the same subject and permissions.
- *  @type {(credential: string) => string} */
-function bearerOf(credential) {
-  try {
-    const { sub, read, write, rules } = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
-    return JSON.stringify([sub, read, write, rules]);
-  } catch {
-    return ''; // All API keys count as the same identity.
+  /**
+   * @param {Options} options
+   * @param {User} [user] supplies the first token, and receives its replacements
+   */
+  constructor(options, user = {}) {
+    this.#options = options;
+    this.#user = user;
   }
+
+  /** Returns the token for the next attempt, or '' if there is none. The first call chooses the user. */
+  token() {
+    this.#user.token ??= this.#fetch();
+    this.#token ??= this.#user.token;
+    return abortable(this.#token, this.#options.signal);
+  }
+
+  /** Adds the token to the headers of a request.
+   *  @param {Headers} headers */
+  async authorize(headers) {
+    const token = await this.token();
+    if (token) headers.set('Authorization', `Bearer ${token}`);
+  }
+
+  /** Handles the error of an attempt. It returns whether the token was refused and has been replaced.
+   *  @type {(error: unknown, attempt: Attempt) => Promise<boolean>} */
+  async replace(error, { request, writes, unknown, anyUser }) {
+    if (!(error instanceof KissVDBError) || !refusesToken(error, request)) {
+      this.#refusals = 0;
+      return false;
+    }
+    const refused = await this.token();
+    const successor = this.#successorOf(refused).catch(cause => { error.cause = cause; });
+    const fresh = await abortable(successor, this.#options.signal);
+    if (!fresh) return false;
+    const writingCall = writes && hasSQLCall(request);
+    const acceptable = anyUser ? fresh !== refused : mayReplace(refused, fresh, { writingCall, unknown });
+    if (!acceptable) return false;
+    this.#token = Promise.resolve(fresh);
+    this.#user.token = this.#token;
+    return true;
+  }
+
+  /** Reports a refused token to the program. Returns the program's next token, or '' if the call must not use it.
+   *  @param {string} refused */
+  async #successorOf(refused) {
+    if (!refused) return '';
+    await this.#options.on_refused?.(refused);
+    this.#refusals++;
+    return this.#refusals <= MAX_REPLACEMENTS ? this.#fetch() : '';
+  }
+
+  async #fetch() {
+    const { key } = this.#options, token = typeof key === 'function' ? await key() : key;
+    return token ? `${token}` : '';
+  }
+}
+
+/** Returns whether a node has refused a request in a way that another token of the same user could remedy.
+ *  @type {(error: KissVDBError, request: Attempt['request']) => boolean} */
+function refusesToken({ status, code }, request) {
+  if (status === 401) return code === 'unauthorized';
+  return status === 403 && code === 'forbidden' && hasSQLCall(request);
+}
+
+/** Returns whether a request contains the SQL statement CALL. It parses the HTTP request, so that it works for
+ *  `KissVDB.call` too.
+ *  @type {(request: Attempt['request']) => boolean} */
+function hasSQLCall(request) {
+  if (!request?.target.startsWith('/v1/sql/')) return false;
+  const body = JSON.parse(request.init.body ?? 'null');
+  return [body, body?.statements].flat().some(statement => `${statement?.sql}`.startsWith('CALL '));
 }

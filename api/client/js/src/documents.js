@@ -2,6 +2,7 @@
 
 import { path } from './call.js';
 import { checkOptions, checkValues, refuseOptions } from './check.js';
+import { keepUser } from './credential.js';
 import { orUndefined } from './error.js';
 import { deleteMatching, findMatching } from './filter.js';
 import { parseIntegers } from './json.js';
@@ -127,7 +128,7 @@ export class Documents {
   /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
    *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
   async update(id, change, options = {}) {
-    const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
+    const db = keepUser(this.db), { name } = this, target = path`/v1/doc/${name}/${id}`;
     // Nodes of version 0.2 report a document's expiry only if the document is read as a key.
     const key = `doc:${name}:${id}`;
     const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${key}`, call).catch(error => {
@@ -152,9 +153,9 @@ export class Documents {
    */
   async *find(filter = {}, options = {}) {
     const query = { ...checkOptions(options, ['sort', 'fields', 'limit']), filter };
-    const target = path`/v1/doc/${this.name}/find`;
-    const fetchPage = (/** @type {object} */ body) => this.db.call('POST', target, { body, reads: true });
-    yield* findMatching(this.db, fetchPage, 'documents', checkValues(query));
+    const db = keepUser(this.db), target = path`/v1/doc/${this.name}/find`;
+    const fetchPage = (/** @type {object} */ body) => db.call('POST', target, { body, reads: true });
+    yield* findMatching(db, fetchPage, 'documents', checkValues(query));
   }
 
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.

@@ -1,6 +1,7 @@
 // Filters of documents and of the metadata of vectors.
 
 import { checkValues } from './check.js';
+import { keepUser } from './credential.js';
 import { invalid } from './error.js';
 import { MAX_PAGE } from './state.js';
 
@@ -26,8 +27,9 @@ export async function* findMatching(db, fetchPage, member, { limit, ...query }) 
 /** Repeats a request, which deletes up to 10,000 items, until nothing matches.
  *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
 export async function deleteMatching(db, path, filter) {
+  const kept = keepUser(db);
   for (let deleted = 0, round = 0; ; round++) {
-    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
+    const result = await kept.call('POST', path, { body: checkValues({ filter }), round });
     deleted += result.deleted;
     if (!result.more) return deleted;
   }

@@ -77,15 +77,21 @@ export function parseExactly(text, unsafe = false) {
   const rounded = (/** @type {string} */ token) => (integer.test(token)
     ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
     : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
-  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
-    number && rounded(number) ? `"${MARK}${number}"` : token
-  ));
+  const marked = markNumbers(text, rounded);
   const value = JSON.parse(marked, (_, value) => {
     if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
     const token = value.slice(MARK.length);
     return integer.test(token) ? BigInt(token) : new Literal(token);
   });
   return { value, exact: marked !== text };
+}
+
+/** Replaces the selected numbers in JSON by placeholders, which are strings that end with the number's text.
+ *  @type {(text: string, selects: (number: string) => boolean) => string} */
+export function markNumbers(text, selects) {
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
+    number && selects(number) ? `"${MARK}${number}"` : token
+  ));
 }
 
 /** Parses JSON in which every integer beyond 2^53 becomes a BigInt.

@@ -2,6 +2,7 @@
 
 import { MAX_BACKOFF } from './call.js';
 import { checkDuration, checkOptions } from './check.js';
+import { keepUser, keptUser } from './credential.js';
 import { invalid } from './error.js';
 import { Jobs, claimOf, dueAfter, giveBack } from './job.js';
 import { Literal, literal, storeTime, stringify } from './json.js';
@@ -29,7 +30,8 @@ export class Queue {
   /** @type {KissVDB} */ #db;
   /** @type {Options} */ #options;
   /** @type {Jobs} */ #jobs;
-  /** @type {Waiters} */ #waiters;
+  /** @type {Map<string, Waiters>} The waiters of each user, because users may see different jobs. */
+  #waiters = new Map();
 
   /**
    * @param {KissVDB} db
@@ -38,7 +40,7 @@ export class Queue {
    * @param {number} max_attempts
    */
   constructor(db, options, name, max_attempts) {
-    [this.#db, this.#options, this.#waiters] = [db, options, new Waiters(db, name)];
+    [this.#db, this.#options] = [db, options];
     this.#jobs = new Jobs(db.with({ signal: undefined }).documents(name), max_attempts);
     this.name = name;
   }
@@ -66,8 +68,27 @@ export class Queue {
   async claim(timeout_ms, options = {}) {
     const { signal, deadline } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, 1);
-    const claim = () => shielded(() => this.#jobs.claim(timeout_ms), giveBack, signal);
-    return await claim() ?? this.#waiters.wait(claim, deadline, signal);
+    const queue = this.#keepUser(), claim = () => shielded(() => queue.#jobs.claim(timeout_ms), giveBack, signal);
+    return await claim() ?? queue.#wait(claim, deadline, signal);
+  }
+
+  /** Returns a queue whose claims and jobs all act for one user.
+   *  @returns {Queue<T>} */
+  #keepUser() {
+    const db = keepUser(this.#db);
+    if (db === this.#db) return this;
+    const queue = new Queue(db, this.#options, this.name, this.#jobs.maxAttempts);
+    queue.#waiters = this.#waiters;
+    return queue;
+  }
+
+  /** Waits for a job together with the other waiters of the same user.
+   *  @type {(claim: () => Promise<Job | undefined>, deadline: number, signal?: AbortSignal) => Promise<Job | undefined>} */
+  async #wait(claim, deadline, signal) {
+    const user = await keptUser(this.#db);
+    const waiters = this.#waiters.get(user) ?? new Waiters(this.#db, this.name, () => this.#waiters.delete(user));
+    this.#waiters.set(user, waiters);
+    return waiters.wait(claim, deadline, signal);
   }
 
   /**
@@ -86,12 +107,13 @@ export class Queue {
     const { signal } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, MIN_LEASE);
     if (typeof handle !== 'function') throw invalid('handle must be a function');
-    for (let job = await this.claim(timeout_ms, options); job;) {
-      const next = await this.#run(job, timeout_ms, handle, signal).catch(error => {
+    const queue = this.#keepUser();
+    for (let job = await queue.claim(timeout_ms, options); job;) {
+      const next = await queue.#run(job, timeout_ms, handle, signal).catch(error => {
         if (error?.code !== 'claim_lost') throw error;
         console.warn(`kissvdb: ${error.message}`);
       });
-      job = next ?? await this.claim(timeout_ms, options);
+      job = next ?? await queue.claim(timeout_ms, options);
     }
   }
 
@@ -164,10 +186,12 @@ class Waiters {
   /**
    * @param {KissVDB} db
    * @param {string} collection
+   * @param {() => void} onEmpty is called when the last waiter has left, after which this object must not be used
    */
-  constructor(db, collection) {
+  constructor(db, collection, onEmpty) {
     this.db = db;
     this.collection = collection;
+    this.onEmpty = onEmpty;
   }
 
   /** Calls `claim` whenever it is this waiter's turn, until it returns a job or the deadline passes.
@@ -197,7 +221,7 @@ class Waiters {
       this.#waiters[0]?.alarm?.abort();
       if (!this.#waiters.length) {
         this.#watch?.abort();
-        [this.#watch, this.#due] = [undefined, Infinity];
+        this.onEmpty();
       }
     }
   }

@@ -1,6 +1,7 @@
 // When and where a stream or a live query connects.
 
 import { MIN_CONTACT_ATTEMPTS } from './call.js';
+import { Credential } from './credential.js';
 import { KissVDBError } from './error.js';
 import { thisPage } from './page.js';
 import { Patience } from './patience.js';
@@ -28,6 +29,10 @@ export class Reconnector {
   #path;
   #route;
   #retry;
+  #credential;
+  /** Whether the last attempt has ended with the replacement of its token. */
+  #replaced = false;
+  /** @type {ReturnType<Caller['request']> | undefined} */ #request;
   /** When the stream stops waiting for the token's limit on open streams, if no node has accepted it. */
   #openBy;
   #accepted = false;
@@ -49,6 +54,7 @@ export class Reconnector {
     this.#caller = caller;
     this.#method = method;
     this.#path = path;
+    this.#credential = this.#newCredential();
     this.#route = new Route(caller, 'pinned');
     // Until a node has accepted a live query, it is retried only as long as any other query.
     const patience = new Patience(path === LIVE_PATH ? caller.options.retry_ms : undefined);
@@ -60,15 +66,24 @@ export class Reconnector {
    *  @param {Call} call */
   async request(call) {
     await thisPage.shown(this.#caller.options.signal);
-    const key = await this.#credential();
-    return this.#caller.with({ key }).request(this.#method, this.#path, call);
+    // A stream that has been open reconnects with the program's current token.
+    if (this.#accepted && !this.#replaced) this.#credential = this.#newCredential();
+    this.#replaced = false;
+    this.#request = this.#caller.request(this.#method, this.#path, call);
+    await this.#credential.authorize(this.#request.init.headers);
+    return this.#request;
+  }
+
+  #newCredential() {
+    const { options, user } = this.#caller;
+    return new Credential({ ...options, key: () => this.#fetchToken() }, user);
   }
 
   /** Returns the API key or token. Once a node has accepted the stream, the token function is retried without limit,
    *  unless it throws a KissVDBError that is not retryable. */
-  async #credential() {
+  async #fetchToken() {
     const { key, signal } = this.#caller.options;
-    if (typeof key !== 'function') return key;
+    if (typeof key !== 'function') return key ?? '';
     for (let attempts = 1; ; attempts++) {
       try {
         return await key();
@@ -102,6 +117,9 @@ export class Reconnector {
   /** Waits until the next connection is due, or throws the error that ends the stream.
    *  @type {(node: Node, error: unknown) => Promise<unknown>} */
   async recover(node, error) {
+    const anyUser = this.#accepted && !this.#caller.user;
+    this.#replaced = await this.#credential.replace(error, { request: this.#request, anyUser });
+    if (this.#replaced) return undefined;
     const code = error instanceof KissVDBError ? error.code : undefined;
     if (code === 'not_found' && this.#path === LIVE_PATH) return this.#seekLiveQueries(node, error);
     this.#candidates = undefined;

@@ -3,6 +3,7 @@
 import { IDLE_TIMEOUT } from './body.js';
 import { CHECK_INTERVAL } from './call.js';
 import { checkValues } from './check.js';
+import { grantsOf } from './claims.js';
 import { REOPEN, subscribe } from './subscription.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
@@ -95,7 +96,7 @@ class StreamCursor {
       this.at = Number(headers.get('Kiss-Offset'));
       this.cluster = this.#responder;
     }
-    const granted = grants(credential);
+    const granted = grantsOf(credential);
     this.#outdated ||= this.#connected && granted !== this.#grants;
     this.#grants = granted;
     this.#connected = true;
@@ -164,16 +165,3 @@ class StreamCursor {
  *  digits of its parent's id.
  *  @type {(cluster: string, parent: string) => boolean} */
 function restoredFrom(cluster, parent) { return cluster.length === 32 && parent.startsWith(cluster.slice(10, 18)); }
-
-/** Returns a string that is equal for credentials that grant the same access: the claims of a token, except those
- *  that a renewal changes.
- *  @param {string} credential */
-function grants(credential) {
-  try {
-    const claims = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
-    const lasting = Object.entries(claims).filter(([name]) => !['exp', 'iat', 'nbf', 'jti'].includes(name));
-    return JSON.stringify(lasting.sort());
-  } catch {
-    return credential;
-  }
-}

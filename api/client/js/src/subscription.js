@@ -35,7 +35,7 @@ export async function* subscribe(caller, method, path, feed) {
   const { session, options: { signal } } = caller;
   for (const reconnector = new Reconnector(caller, method, path); ;) {
     const from = feed.at;
-    const request = await abortable(reconnector.request(feed.call()), signal);
+    const request = await reconnector.request(feed.call());
     const connection = await reconnector.connect();
     try {
       const response = await caller.attempt(connection, request, fetchStream);

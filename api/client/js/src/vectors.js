@@ -3,6 +3,7 @@
 import { writeBatch } from './batch.js';
 import { path } from './call.js';
 import { OPTIONS, checkOptions, checkValues, refuseOptions } from './check.js';
+import { keepUser } from './credential.js';
 import { invalid, orUndefined } from './error.js';
 import { deleteMatching, findMatching } from './filter.js';
 import { stringify } from './json.js';
@@ -46,12 +47,12 @@ export class Vectors {
    *  accepted if it has the same dimension and metric.
    *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean', options?: {exist_ok?: boolean}) => Promise<void>} */
   async create(dim, metric = 'cosine', options = {}) {
-    const { exist_ok } = checkOptions(options, ['exist_ok']);
+    const { exist_ok } = checkOptions(options, ['exist_ok']), db = keepUser(this.db);
     try {
-      return await this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
+      return await db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
     } catch (/** @type {any} */ error) {
       if (!exist_ok || error?.code !== 'already_exists') throw error;
-      const existing = await this.db.with({ consistency: 'linearizable' }).vectors(this.name).describe();
+      const existing = await db.with({ consistency: 'linearizable' }).vectors(this.name).describe();
       if (existing.dim === dim && existing.metric === metric) return undefined;
       error.message = `collection ${this.name} exists with dim ${existing.dim} and metric ${existing.metric}, `
         + `not dim ${dim} and metric ${metric}`;
@@ -117,7 +118,8 @@ export class Vectors {
    */
   async *find(filter = {}, options = {}) {
     const query = { ...checkOptions(options, ['limit', 'include_vector']), filter };
-    yield* findMatching(this.db, body => this.#findPage(body), 'points', query);
+    const kept = new Vectors(keepUser(this.db), this.name);
+    yield* findMatching(this.db, body => kept.#findPage(body), 'points', query);
   }
 
   /** Returns the number of points whose metadata matches.
