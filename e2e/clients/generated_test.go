@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestGeneratedCalls")
+var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestGeneratedCalls and TestCallKeepsItsUser")
 
 const (
 	generatedCallers = 48 // enough to make every client combine calls
