@@ -56,6 +56,7 @@ func TestConsole(t *testing.T) {
 	p.folders()
 	p.sql()
 	p.runSelection()
+	p.resultValues()
 	p.transactions()
 	p.refusedToken()
 	p.vectors()

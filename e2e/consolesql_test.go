@@ -16,6 +16,13 @@ func (p console) runSelection() {
 	p.do(p.session, "Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "key": "Enter", "modifiers": control}, nil)
 	p.wait(".sql .facts", "Rows: 1")
 
+	// The selection must stay visible when the editor loses the focus, because the button still runs it.
+	p.eval("document.activeElement.blur()")
+	p.expect("document.querySelector('.source mark')?.textContent", "SELECT * FROM t;")
+	p.wait(".sql .primary", "Run selection")
+	p.eval("document.querySelector('.sql textarea').focus()")
+	p.wait(".source:not(:has(mark))", "")
+
 	p.eval("document.querySelector('.sql textarea').setSelectionRange(0, 0)")
 	p.click("Run")
 	p.wait("dialog .names", "DELETE FROM t")
@@ -33,6 +40,19 @@ func (p console) runSelection() {
 	p.eval("document.querySelector('.sql .primary').dispatchEvent(new MouseEvent('click', {detail: 2}))")
 	p.wait(".sql .primary:enabled", "")
 	p.holds("SELECT count(*) FROM t", "2")
+}
+
+// resultValues checks how queries and writes show the values that JSON lacks. It uses the table of runSelection.
+func (p console) resultValues() {
+	p.t.Helper()
+	for statement, want := range map[string]string{
+		"SELECT 9e999, -9e999, x'00ff', x'', NULL, 1.0":     "9e999,-9e999,x'00ff',x'',NULL,1.0",
+		"INSERT INTO t VALUES (9e999), (x'fe') RETURNING a": "9e999,x'fe'",
+	} {
+		p.fill(".sql textarea", statement)
+		p.click("Run")
+		p.expect("[...document.querySelectorAll('.result td[dir]')].map(cell => cell.textContent).join()", want)
+	}
 }
 
 // refusedToken checks that the page of a table asks for another token once the nodes refuse the token in use.

@@ -58,22 +58,31 @@ export function highlight(text, language = 'json') {
 export const inline = value => h('code', {}, highlight(brief(value)));
 
 /**
- * Creates an editor with colors: a transparent text area above a colored copy of its text.
+ * Creates an editor with colors: a transparent text area above a colored copy of its text. A browser hides the
+ * selection of a text area without the focus, so a second copy marks the selection meanwhile.
  * @param {keyof SYNTAXES} language
  * @param {Record<string, any>} props the attributes of the text area
  */
 export function codeEditor(language, props) {
   const colored = h('pre', { 'aria-hidden': 'true' });
+  const marked = h('pre', { class: 'marked', 'aria-hidden': 'true' });
   const field = h('textarea', { spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off', ...props });
-  const scroll = () => { colored.scrollTop = field.scrollTop; };
-  const paint = () => {
-    show(colored, highlight(field.value, language), '\n');
+  const scroll = () => { for (const copy of [colored, marked]) copy.scrollTop = field.scrollTop; };
+  const mark = () => {
+    const { value, selectionStart: start, selectionEnd: end } = field;
+    if (start === end || document.activeElement === field) show(marked);
+    else show(marked, value.slice(0, start), h('mark', {}, value.slice(start, end)), value.slice(end), '\n');
     scroll();
   };
+  const paint = () => {
+    show(colored, highlight(field.value, language), '\n');
+    mark();
+  };
+  for (const type of ['focus', 'blur', 'selectionchange']) field.addEventListener(type, mark);
   field.addEventListener('input', paint);
   field.addEventListener('scroll', scroll);
   return {
-    element: h('div', { class: 'source' }, colored, field),
+    element: h('div', { class: 'source' }, colored, marked, field),
     field,
     get text() { return field.value; },
     set text(text) {

@@ -3,7 +3,7 @@ import { Table } from '../table.js';
 import { t } from '../i18n.js';
 import { referenceLinks } from './filter.js';
 import { Listing, MAX_COLUMNS } from './listing.js';
-import { display } from './value.js';
+import { display, shorten } from './value.js';
 
 /** @typedef {import('./listing.js').Locator} Locator */
 
@@ -15,10 +15,6 @@ const BLOB_DIGITS = 32;
 export const rowTitle = locator => (typeof locator === 'number'
   ? t('Row {number}', { number: locator + 1 })
   : locator.map(([name, value]) => `${name} ${display(shorten(value, 60))}`).join(', '));
-
-/** @type {(value: import('./value.js').Value, length: number) => import('./value.js').Value} */
-const shorten = (value, length) =>
-  (value.text.length > length ? { ...value, text: value.text.slice(0, length), shortened: true } : value);
 
 /** @param {import('./value.js').Value} value */
 function cell(value) {

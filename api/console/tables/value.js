@@ -128,6 +128,15 @@ export function display({ kind, text, shortened }) {
   return kind === 'blob' || kind === 'bytes' ? `x'${shown}'` : shown;
 }
 
+/** Cuts the text of a value to a length.
+ *  @type {(value: Value, length: number) => Value} */
+export const shorten = (value, length) =>
+  (value.text.length > length ? { ...value, text: value.text.slice(0, length), shortened: true } : value);
+
+/** @type {(base64: string) => Value} */
+export const decodeBlob = base64 =>
+  ({ kind: 'blob', text: toHex(Uint8Array.from(atob(base64), char => char.charCodeAt(0))) });
+
 /** @type {(bytes: Uint8Array) => string} */
 const toHex = bytes => Array.from(bytes, byte => HEX[byte]).join('');
 

@@ -8,7 +8,7 @@ import { destructive, endsWithRows, steps } from '../script.js';
 import { session } from '../session.js';
 import { listTables } from '../tables/schema.js';
 import { tableEntry } from '../tables/structure.js';
-import { identifier } from '../tables/value.js';
+import { decodeBlob, display, identifier } from '../tables/value.js';
 import { t } from '../i18n.js';
 import { Transaction } from '../transaction.js';
 
@@ -16,6 +16,9 @@ import { Transaction } from '../transaction.js';
 
 /** The maximum number of rows read from a result. */
 const MAX_ROWS = 10_000;
+
+/** The format of results. By default, a node sends infinity as null. */
+const FORMAT = { rows: 'arrays', infinity: 'numbers' };
 
 const EXAMPLE = `CREATE TABLE books (id INTEGER PRIMARY KEY, title TEXT NOT NULL, year INTEGER);
 INSERT INTO books (title, year) VALUES ('Rayuela', 1963), ('Ficciones', 1944);
@@ -195,7 +198,7 @@ async function execute(statement, transaction) {
   } catch (/** @type {any} */ error) {
     if (error.code !== 'invalid_argument' && !/;\s*\S/.test(statement)) throw error;
   }
-  const body = { sql: statement, script: true, rows: 'arrays', transaction };
+  const body = { sql: statement, script: true, transaction, ...FORMAT };
   const { results = [], rows_affected } = await session.db.call('POST', '/v1/sql/exec', { body });
   const result = results.filter((/** @type {any} */ result) => result.columns).at(-1);
   return { columns: [], rows: [], ...result, changed: rows_affected };
@@ -208,7 +211,7 @@ async function execute(statement, transaction) {
  */
 async function query(statement, transaction) {
   /** @type {Result} */ const result = { columns: [], rows: [] };
-  const body = { sql: statement, rows: 'arrays', transaction };
+  const body = { sql: statement, transaction, ...FORMAT };
   for await (const line of session.db.lines('POST', '/v1/sql/query', { body, reads: true })) {
     if (line.error) throw new Error(line.message);
     if (!Array.isArray(line)) result.columns = line.columns;
@@ -229,6 +232,14 @@ async function explain(statement, transaction) {
   }) };
 }
 
+/** Returns a value of a result as an SQL literal, but a text without quotes.
+ *  @type {(value: any) => string} */
+function cellText(value) {
+  if (value === null) return 'NULL';
+  if (typeof value === 'string') return value;
+  return value.blob === undefined ? JSON.stringify(value) : display(decodeBlob(value.blob));
+}
+
 /**
  * @param {Result} result
  * @param {boolean} outdated whether other statements have run after the statement that returned the rows
@@ -239,15 +250,14 @@ function table({ columns, rows }, outdated, signal) {
   const none = h('p', { class: 'empty', hidden: true }, t('No rows'));
   const cell = (/** @type {any} */ value) =>
     h('td', { class: value === null ? 'null' : typeof value === 'string' ? '' : 'number numeral', dir: 'auto' },
-      value === null ? 'NULL'
-        : typeof value === 'string' ? value : value.blob !== undefined ? `x'…' ${value.blob}` : JSON.stringify(value));
+      cellText(value));
   fill(body, rows, row => h('tr', {}, ...row.map(cell)), { signal, empty: () => { none.hidden = false; } });
   // As in an export, an apostrophe keeps a spreadsheet from running text as a formula.
   const quoteFormula = (/** @type {string} */ text) => text.replace(/^(?='*[=+\-@\t\r])/, "'");
   const csv = () => [columns, ...rows].map(row => row.map((/** @type {any} */ value) => (
     value === null
       ? ''
-      : `"${(typeof value === 'string' ? quoteFormula(value) : JSON.stringify(value)).replaceAll('"', '""')}"`))
+      : `"${(typeof value === 'string' ? quoteFormula(value) : cellText(value)).replaceAll('"', '""')}"`))
     .join(',')).join('\r\n');
   return h('div', {}, outdated && h('p', { class: 'news' }, t('Later statements may have changed these rows.')),
     h('div', { class: 'table', tabindex: 0 },
