@@ -20,6 +20,7 @@ func TestConsoleRows(t *testing.T) {
 	p := console{startChromium(t).open(followers[0].URL + "/"), leader}
 	p.browseRows()
 	p.filterRows()
+	p.filterMixedTypes()
 	p.readOnlyRows()
 	p.movedRows()
 	p.exactValues()
@@ -89,16 +90,59 @@ func (p console) browseRows() {
 	p.expect(cells(0), "b")
 }
 
+// rowCondition is a condition on the open table, with the first cells of the rows that match it.
+type rowCondition struct{ column, operator, value, want string }
+
+func (p console) tryConditions(conditions []rowCondition) {
+	p.t.Helper()
+	p.click("Add a condition")
+	for _, condition := range conditions {
+		p.choose("[aria-label=Column]", condition.column)
+		p.choose("[aria-label=Comparison]", condition.operator)
+		if condition.value != "" {
+			p.change(".conditions input", condition.value)
+		}
+		p.wait(".rows[aria-busy=false]:not(:has(.error))", "")
+		p.expect(cells(0), condition.want)
+	}
+}
+
+// pagePlan is a JavaScript expression for the query plan of the open page of a table.
+const pagePlan = `import('./console/session.js').then(async ({session}) => {
+	const {sql, params} = session.last.call.body;
+	return (await session.background.query('EXPLAIN QUERY PLAN ' + sql, params)).map(row => row.detail).join();
+})`
+
+// filterMixedTypes filters columns whose affinity differs from the storage class of their values.
+func (p console) filterMixedTypes() {
+	p.t.Helper()
+	p.exec(`CREATE TABLE checks(id INTEGER PRIMARY KEY, ok BOOLEAN, at TIMESTAMP, n INT);
+		INSERT INTO checks VALUES (1, true, '2021-05-01 10:00', 9), (2, false, '2031-01-01', 10),
+			(3, 'true', NULL, 'n/a'), (4, NULL, x'00', '')`)
+	p.openTable("checks")
+	p.tryConditions([]rowCondition{
+		{"ok", "=", "true", "1,3"},
+		{"ok", "!=", "FALSE", "1,3,4"},
+		{"at", ">", "2030", "2"},
+		{"at", "<", "2023", "1"},
+		{"at", ">=", "2021-06", "2"},
+		{"at", "<=", "x'01'", "4"},
+		{"n", ">", "9 ", "2"},
+		{"n", "<", "99999999999999999999", "1,2"},
+		{"id", "<", "two", ""},
+		{"id", "<", "2", "1"},
+	})
+	p.expect(pagePlan, "SEARCH t USING INTEGER PRIMARY KEY (rowid<?)")
+}
+
 // filterRows uses the table that browseRows has created.
 func (p console) filterRows() {
 	p.t.Helper()
 	p.openTable("shelves")
 	p.expect(cells(0), "5%,007,7,a,b")
 	// The statement of the page must follow the index of the key, or a large table would open slowly.
-	p.expect(`import('./console/session.js').then(async ({session}) =>
-		(await session.background.query('EXPLAIN QUERY PLAN ' + session.last.call.body.sql)).map(row => row.detail).join())`, "SCAN t")
-	p.click("Add a condition")
-	for _, condition := range []struct{ column, operator, value, want string }{
+	p.expect(pagePlan, "SCAN t")
+	p.tryConditions([]rowCondition{
 		{"room", "=", "007", "007"},
 		{"room", "=", "' OR 1 --", ""},
 		{"room", "contains", "%", "5%"},
@@ -108,15 +152,7 @@ func (p console) filterRows() {
 		{"number", "<", "2", "a,b"},
 		{"label", "null", "", "007"},
 		{"label", "empty", "", "5%"},
-	} {
-		p.choose("[aria-label=Column]", condition.column)
-		p.choose("[aria-label=Comparison]", condition.operator)
-		if condition.value != "" {
-			p.change(".conditions input", condition.value)
-		}
-		p.wait(".rows[aria-busy=false]:not(:has(.error))", "")
-		p.expect(cells(0), condition.want)
-	}
+	})
 	p.exec("UPDATE shelves SET label = '' WHERE room = 'a'")
 	p.wait(".pager .live[hidden]", "")
 	p.click("Refresh")

@@ -3,7 +3,7 @@
 import { h, icon, iconButton, input } from '../dom.js';
 import { t } from '../i18n.js';
 import { hasTextAffinity } from './schema.js';
-import { NULL, bind, display, identifier, isNumber } from './value.js';
+import { NULL, bind, display, identifier, isNumber, storageClass } from './value.js';
 
 /** @typedef {import('./schema.js').Schema} Schema */
 /** @typedef {import('./value.js').Value} Value */
@@ -12,31 +12,69 @@ import { NULL, bind, display, identifier, isNumber } from './value.js';
  *   has typed, or the exact value of a foreign key
  */
 
-/** @typedef {(readings: Value[]) => Value[]} Operands picks the readings of a text that an operator uses */
-/** @type {Operands} */ const all = readings => readings;
-/** @type {Operands} */ const asText = readings => readings.slice(0, 1);
-/** @type {Operands} */ const mostSpecific = readings => readings.slice(-1);
-/** @type {Operands} */ const none = () => [];
+/** @typedef {import('./schema.js').Column} Column */
 
-/** @type {Map<string, {label: string, operands: Operands, sql: (column: string, operands: string) => string}>} */
+/**
+ * @typedef {object} Operand the right side of a condition
+ * @property {Column} column the column with which the operand is compared
+ * @property {Value[]} values what the operand can mean, the most specific value last
+ * @property {any[]} params the parameters of the statement
+ */
+
+/** @typedef {(quotedColumn: string, operand: Operand) => string} Comparison */
+
+/** @type {(operand: Operand) => string} */
+const list = ({ values, params }) => values.map(value => bind(value, params)).join(', ');
+
+/** @type {Comparison} */
+const contains = (c, { values, params }) => `instr(lower(${c}), lower(${bind(values[0], params)}))`;
+
+/**
+ * Returns a comparison that matches only values of the operand's kind, whereas SQLite takes every text to be greater
+ * than every number. A number is also compared with texts that begin with a digit, because it may be a year.
+ * @type {(symbol: string) => Comparison}
+ */
+const ordered = symbol => (c, { column, values, params }) => {
+  const value = values[values.length - 1];
+  const compared = `${c} ${symbol} ${bind(value, params)}`;
+  if (value.kind !== 'number') return `${compared} AND typeof(${c}) = '${storageClass(value)}'`;
+  const numbers = `${compared} AND typeof(${c}) IN ('integer', 'real')`;
+  // An OR would keep SQLite from reading a range of an integer key in order.
+  if (column.pk && /INT/i.test(column.type)) return numbers;
+  const text = bind({ ...value, kind: 'text' }, params);
+  // The range lets an index skip the numbers. The plus keeps the column's affinity from converting the text.
+  const texts = `${c} > '' AND ${c} < ':' AND +${c} >= '0' AND +${c} ${symbol} ${text}`;
+  return `(${numbers} OR ${texts})`;
+};
+
+/** @type {Map<string, {label: string, unary?: boolean, sql: Comparison}>} */
 const OPERATORS = new Map([
-  ['=', { label: '=', operands: all, sql: (c, list) => `${c} IN (${list})` }],
-  ['!=', { label: '≠', operands: all, sql: (c, list) => `(${c} IS NULL OR ${c} NOT IN (${list}))` }],
-  ['>', { label: '>', operands: mostSpecific, sql: (c, value) => `${c} > ${value}` }],
-  ['>=', { label: '≥', operands: mostSpecific, sql: (c, value) => `${c} >= ${value}` }],
-  ['<', { label: '<', operands: mostSpecific, sql: (c, value) => `${c} < ${value}` }],
-  ['<=', { label: '≤', operands: mostSpecific, sql: (c, value) => `${c} <= ${value}` }],
-  ['contains', { label: t('contains'), operands: asText, sql: (c, text) => `instr(lower(${c}), lower(${text}))` }],
-  ['empty', { label: t('is empty'), operands: none, sql: c => `octet_length(${c}) = 0` }],
-  ['null', { label: t('is NULL'), operands: none, sql: c => `${c} IS NULL` }],
-  ['not null', { label: t('is not NULL'), operands: none, sql: c => `${c} IS NOT NULL` }],
+  ['=', { label: '=', sql: (c, operand) => `${c} IN (${list(operand)})` }],
+  ['!=', { label: '≠', sql: (c, operand) => `(${c} IS NULL OR ${c} NOT IN (${list(operand)}))` }],
+  ['>', { label: '>', sql: ordered('>') }],
+  ['>=', { label: '≥', sql: ordered('>=') }],
+  ['<', { label: '<', sql: ordered('<') }],
+  ['<=', { label: '≤', sql: ordered('<=') }],
+  ['contains', { label: t('contains'), sql: contains }],
+  ['empty', { label: t('is empty'), unary: true, sql: c => `octet_length(${c}) = 0` }],
+  ['null', { label: t('is NULL'), unary: true, sql: c => `${c} IS NULL` }],
+  ['not null', { label: t('is not NULL'), unary: true, sql: c => `${c} IS NOT NULL` }],
 ]);
 
+/** Returns the number that a text means in SQL, if any. An integer beyond 64 bits is a real.
+ *  @type {(text: string) => string | undefined} */
+function numberOf(text) {
+  if (/^true$/i.test(text)) return '1';
+  if (/^false$/i.test(text)) return '0';
+  return [text, `${text}e0`].find(isNumber);
+}
+
 /** Returns the values that a typed text can mean in a column, the text itself first.
- *  @type {(column: import('./schema.js').Column, text: string) => Value[]} */
+ *  @type {(column: Column, text: string) => Value[]} */
 function readings(column, text) {
   /** @type {Value[]} */ const values = [{ kind: 'text', text }];
-  if (isNumber(text) && !hasTextAffinity(column)) values.push({ kind: 'number', text });
+  const number = numberOf(text.trim());
+  if (number && !hasTextAffinity(column)) values.push({ kind: 'number', text: number });
   if (/^x'([\da-f]{2})*'$/i.test(text)) values.push({ kind: 'blob', text: text.slice(2, -1) });
   return values;
 }
@@ -48,7 +86,7 @@ export function whereClause({ columns }, conditions, params) {
     const operator = OPERATORS.get(symbol);
     if (!column || !operator) throw new Error(t('The condition on {name} does not fit this table.', { name }));
     const values = typeof operand === 'string' ? readings(column, operand) : [operand];
-    return operator.sql(identifier(name), operator.operands(values).map(value => bind(value, params)).join(', '));
+    return operator.sql(identifier(name), { column, values, params });
   });
   return terms.length ? `WHERE ${terms.join(' AND ')}` : '';
 }
@@ -69,7 +107,7 @@ export function conditionsForm({ columns }, initial, changed) {
     const names = new Set([...columns.map(column => column.name), name]);
     const column = h('select', { 'aria-label': t('Column') },
       ...[...names].map(value => h('option', { value, selected: value === name }, value)));
-    const unary = () => OPERATORS.get(operator.value)?.operands === none;
+    const unary = () => !!OPERATORS.get(operator.value)?.unary;
     const operator = h('select', { 'aria-label': t('Comparison'), onchange: () => { text.disabled = unary(); } },
       ...[...OPERATORS].map(([value, { label }]) => h('option', { value, selected: value === symbol }, label)));
     const text = input(t('Value'), {
