@@ -56,8 +56,8 @@ func (p console) discard() {
 	p.settled()
 }
 
-// exactValues edits values that a browser or JSON would change. The table has no primary key, so each save
-// also sends all old values back, and succeeds only if they are exact.
+// exactValues edits values that a browser or JSON would change. Each save also sends all old values back,
+// and succeeds only if they are exact.
 func (p console) exactValues() {
 	p.t.Helper()
 	p.exec(`CREATE TABLE odd(big INT, whole, tiny REAL, huge REAL, inf, missing TEXT, empty TEXT, misfit INT, bytes BLOB, none BLOB,
@@ -142,17 +142,52 @@ func (p console) rowIdentity() {
 		p.save()
 		p.holds("SELECT v FROM "+name, "old new")
 	}
+}
 
-	// Another row takes over the rowid of the open row.
-	p.openTable("twins0")
-	p.openRow(2)
-	p.set("v", "mine")
-	p.exec("DELETE FROM twins0 WHERE rowid = 2; INSERT INTO twins0 VALUES ('stranger', 'new')")
-	p.click("Save")
-	p.wait(".compare .differs", "stranger")
-	p.click("Take the stored one")
-	p.settled()
-	p.holds("SELECT v FROM twins0", "old new")
+// replacedRow saves a row whose key or rowid another row has taken over.
+func (p console) replacedRow() {
+	p.t.Helper()
+	for i, key := range []string{"INTEGER PRIMARY KEY", "INTEGER"} {
+		name := fmt.Sprint("users", i)
+		stored := "SELECT name || admin FROM " + name
+		p.exec(fmt.Sprintf("CREATE TABLE %s(id %s, name, admin); INSERT INTO %[1]s VALUES (1, 'Bob', 0)", name, key))
+		p.openTable(name)
+		p.openRow(1)
+		p.set("admin", "1")
+		p.exec(fmt.Sprintf("DELETE FROM %s; INSERT INTO %[1]s VALUES (1, 'Eve', 0)", name))
+		p.expect(cells(1), "Eve")
+		// Reading the row again must not move the edit to Eve.
+		p.click("Refresh")
+		p.wait(".editor .news:not([hidden])", "Somebody else has changed this")
+		p.click("Save")
+		p.wait(".compare .differs", "Eve")
+		p.holds(stored, "Eve0")
+
+		// The choice applies only to the version that the dialog shows.
+		p.exec("UPDATE " + name + " SET name = 'Zoe'")
+		p.click("Keep mine")
+		p.wait(".compare .differs", "Zoe")
+		p.expect("[...document.querySelectorAll('.compare td:first-child')].map(line => line.textContent).join()", "id: 1,name: 'Bob',admin: 1")
+		p.click("Keep mine")
+		p.settled()
+		p.holds(stored, "Bob1")
+	}
+}
+
+// refreshForm refreshes a form without edits after its row was changed, and after it was deleted.
+func (p console) refreshForm() {
+	p.t.Helper()
+	p.exec("CREATE TABLE notes(body); INSERT INTO notes VALUES ('old')")
+	p.openTable("notes")
+	p.openRow(1)
+	p.exec("UPDATE notes SET body = 'new'")
+	p.expect(cells(0), "new")
+	p.click("Refresh")
+	p.expect(fieldValue("body"), "new")
+	p.exec("DELETE FROM notes")
+	p.expect(cells(0), "")
+	p.click("Refresh")
+	p.wait(".editor:not(:has(.field)):has(footer[hidden]) .error", "The row does not exist")
 }
 
 // rowConflicts saves and deletes a row that somebody else changes meanwhile.
@@ -164,13 +199,17 @@ func (p console) rowConflicts() {
 	p.openRow(1)
 	p.set("city", "Quito")
 	p.exec("UPDATE people SET n = 1")
+	p.click("Save")
+	p.click("Merge")
+	p.expect(fieldValue("n"), "1")
+	p.holds(stored, "Lima 1")
 	p.save()
 	p.holds(stored, "Quito 1")
 
 	for _, conflict := range []struct{ column, mine, theirs, shown, choice, want string }{
 		{"n", "5", "UPDATE people SET n = 1.0", "n: 1.0", "Take the stored one", "Quito 1.0"},
-		{"city", "Cusco", "UPDATE people SET city = 'QUITO', n = 2", "QUITO", "Keep mine", "Cusco 2"},
-		{"city", "Loja", "DELETE FROM people", "(deleted)", "Keep mine", "Loja 2"},
+		{"city", "Cusco", "UPDATE people SET city = 'QUITO', n = 2", "QUITO", "Keep mine", "Cusco 1.0"},
+		{"city", "Loja", "DELETE FROM people", "(deleted)", "Keep mine", "Loja 1.0"},
 	} {
 		p.set(conflict.column, conflict.mine)
 		p.exec(conflict.theirs)

@@ -26,6 +26,8 @@ func TestConsoleRows(t *testing.T) {
 	p.exactValues()
 	p.insertRows()
 	p.rowIdentity()
+	p.replacedRow()
+	p.refreshForm()
 	p.rowConflicts()
 	p.constraintsAndTriggers()
 	p.lostResponse()

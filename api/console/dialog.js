@@ -13,12 +13,13 @@ import { t } from './i18n.js';
  * @param {boolean} [question.danger]
  * @param {string} [question.typed] text that the user must type to confirm
  * @param {string} [question.wide]
- * @param {string} [question.other] the label of a second button, which sets `other` in the result
+ * @param {Record<string, string>} [question.others] the labels of further buttons, by the value to which each button
+ *   sets `other` in the result
  * @param {(answer: Record<string, string>, signal: AbortSignal) => Promise<any>} [question.run] performs the
  *   action; on error, the dialog stays open. The signal aborts when the dialog is closed
  * @returns {Promise<Record<string, string> | undefined>}
  */
-export function ask({ title, body = [], action, danger, typed, wide, other, run }) {
+export function ask({ title, body = [], action, danger, typed, wide, others = {}, run }) {
   return new Promise(resolve => {
     /** @type {Record<string, string> | undefined} */ let answer;
     const closed = new AbortController();
@@ -29,11 +30,12 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
       oninput: (/** @type {any} */ event) => { confirm.disabled = event.target.value !== typed; },
     }));
     const cancel = h('button', { type: 'button', onclick: () => dialog.close() }, action ? t('Cancel') : t('Close'));
-    const second = other && h('button', {}, other);
+    const further = Object.entries(others).map(([value, label]) => h('button', { value }, label));
     const submit = async (/** @type {SubmitEvent} */ event) => {
       event.preventDefault();
       const values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
-      if (event.submitter === second) values.other = 'yes';
+      const other = further.find(button => button === event.submitter);
+      if (other) values.other = other.value;
       confirm.disabled = true;
       try {
         await run?.(values, closed.signal);
@@ -46,7 +48,7 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
       confirm.disabled = false;
     };
     const form = h('form', { onsubmit: submit }, h('h2', {}, title), ...body, check, problem,
-      h('footer', {}, cancel, second, action && confirm));
+      h('footer', {}, cancel, ...further, action && confirm));
     const dialog = h('dialog', { class: wide ? 'wide' : '', 'aria-label': title, onclose: () => {
       closed.abort();
       dialog.remove();

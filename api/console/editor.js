@@ -54,13 +54,20 @@ export function submitOnCtrlS(event) {
   /** @type {HTMLFormElement} */ (event.currentTarget).requestSubmit();
 }
 
+/** @typedef {'mine' | 'stored' | 'merge'} Choice */
+
 /** Shows the user's version of an item beside the stored version, which is undefined if the item has been deleted.
- *  @type {(name: string, mine: string, stored: string | undefined) => Promise<'mine' | 'stored' | undefined>} */
-export async function askConflict(name, mine, stored) {
-  const body = [diff({ title: t('Yours'), text: mine }, { title: t('Stored'), text: stored ?? t('(deleted)') })];
+ *  @type {(name: string, mine: string, stored?: string, mergeable?: boolean) => Promise<Choice | undefined>} */
+export async function askConflict(name, mine, stored, mergeable = false) {
+  const body = [
+    diff({ title: t('Yours'), text: mine }, { title: t('Stored'), text: stored ?? t('(deleted)') }),
+    mergeable && h('p', {}, t('Keep mine writes all of your version, and so undoes the other changes.'), ' ',
+      t('Merge shows the stored row with your edits, for you to check and save.')),
+  ];
   const title = t('Somebody else has changed {name}', { name });
-  const answer = await ask({ title, body, wide: 'wide', action: t('Keep mine'), other: t('Take the stored one') });
-  return answer && (answer.other ? 'stored' : 'mine');
+  const others = { stored: t('Take the stored one'), ...mergeable && { merge: t('Merge') } };
+  const answer = await ask({ title, body, wide: 'wide', action: t('Keep mine'), others });
+  return answer && /** @type {Choice} */ (answer.other ?? 'mine');
 }
 
 /**

@@ -381,4 +381,7 @@ export const spanish = {
   'The row may be inserted twice': 'La fila puede insertarse dos veces',
   'The first attempt is old, or used another key or token. Save only if the table lacks the row.': 'El primer intento es antiguo o usó otra clave u otro token. Guarde solo si la fila falta en la tabla.',
   'The row has changed or moved. Refresh the rows, and open it again.': 'La fila ha cambiado o se ha movido. Actualice las filas y ábrala de nuevo.',
+  'Merge': 'Combinar',
+  'Keep mine writes all of your version, and so undoes the other changes.': '«Conservar la mía» escribe toda su versión, así que deshace los otros cambios.',
+  'Merge shows the stored row with your edits, for you to check and save.': '«Combinar» muestra la fila guardada con sus cambios, para que la revise y la guarde.',
 };

@@ -8,7 +8,7 @@ import { bind, same } from './value.js';
 /** @typedef {import('./value.js').Value} Value */
 
 /** @type {Record<Kind, string>} */
-const KINDS = {
+export const KINDS = {
   default: t('default'),
   null: 'NULL',
   text: t('text'),

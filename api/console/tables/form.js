@@ -1,17 +1,16 @@
 import { ask, copyable, notify, report, shortList } from '../dialog.js';
 import { h, iconButton, show } from '../dom.js';
 import { confirmDiscard, drafts } from '../drafts.js';
-import { askConflict, submitOnCtrlS } from '../editor.js';
+import { submitOnCtrlS } from '../editor.js';
 import { session } from '../session.js';
 import { t } from '../i18n.js';
+import { chooseVersion } from './conflict.js';
 import { Field } from './field.js';
 import { referenceLinks, tableURL } from './filter.js';
 import { rowTitle } from './grid.js';
-import {
-  deleteStatement, guardedColumns, insertStatement, readRow, returnedKey, storedColumns, updateStatement,
-} from './row.js';
+import { deleteStatement, insertStatement, readRow, returnedKey, sameRow, storedColumns, updateStatement } from './row.js';
 import { isWritable, readDependents } from './schema.js';
-import { DEFAULT, NULL, display, same } from './value.js';
+import { DEFAULT, NULL, display } from './value.js';
 import { REFUSED, mayInsertAgain, newWrite, send } from './write.js';
 
 /** @typedef {import('./value.js').Values} Values */
@@ -30,10 +29,10 @@ import { REFUSED, mayInsertAgain, newWrite, send } from './write.js';
 /** The name of the row that is yet to be inserted. The name of any other row is its Locator as JSON. */
 export const NEW_ROW = 'new';
 
-/** @type {(a: Values, b: Values, columns: string[]) => boolean} */
-const agree = (a, b, columns) => columns.every(name => same(a.get(name), b.get(name)));
-
-/** A form that shows, inserts, updates or deletes one row. It keeps unsaved edits as a draft. */
+/**
+ * A form that shows, inserts, updates or deletes one row. It writes only what it shows, to a row that is still as it
+ * was shown. It keeps unsaved edits as a draft.
+ */
 export class RowForm {
   #schema;
   #name;
@@ -54,6 +53,9 @@ export class RowForm {
   #problem = h('p', { class: 'error', role: 'alert' });
   #unknown = h('p', { class: 'news', role: 'status', hidden: true },
     t('It is not known whether the row was saved. Save again to find out: it is not written twice.'));
+  #outdated = h('p', { class: 'news', role: 'status', hidden: true }, t('Somebody else has changed this.'),
+    h('button', { type: 'button', onclick: () => this.#act(async () => this.#resolve(await this.#read())) },
+      t('Compare')));
   #discard = h('button', { type: 'button', onclick: () => this.#act(() => this.#revert()) }, t('Discard'));
   #delete = h('button', { type: 'button', class: 'danger quiet', onclick: () => this.#act(() => this.#remove()) },
     t('Delete'));
@@ -80,9 +82,12 @@ export class RowForm {
     this.element = h('form', { class: 'editor row', onsubmit, onkeydown: submitOnCtrlS },
       h('header', {}, h('div', {}, h('h2', {}, h('bdi', {}, this.#title)), this.#facts),
         iconButton('close', t('Close'), () => owner.open(null))),
-      this.#body, this.#unknown, this.#problem, this.#footer);
+      this.#body, this.#unknown, this.#outdated, this.#problem, this.#footer);
     this.#act(() => this.#load()).then(() => column !== undefined && this.#fields.get(column)?.focus());
   }
+
+  /** Reads the row again. A form with edits keeps its values, and says whether the stored row has changed. */
+  refresh() { this.#act(async () => this.#show(await this.#read(session.db))); }
 
   /** The URL of the form, which also names its draft. */
   get #href() { return tableURL(this.#schema.name, { row: this.#name }); }
@@ -94,9 +99,10 @@ export class RowForm {
     return new Map([...this.#fields].filter(([, field]) => field.edited).map(([name, field]) => [name, field.value]));
   }
 
-  /** Runs an action while the form is locked, and shows its error.
+  /** Runs an action while the form is locked, and shows its error. It does nothing while another action runs.
    *  @param {() => Promise<void>} action */
   async #act(action) {
+    if (this.#busy) return;
     this.#busy = true;
     this.#problem.textContent = '';
     this.#showState();
@@ -117,29 +123,37 @@ export class RowForm {
     return typeof locator === 'number' ? this.#owner.readAt(locator) : readRow(db, this.#schema, locator);
   }
 
-  /** Shows the stored row with the edits of its draft. */
   async #load() {
     const stored = await this.#read(session.db).catch(error => {
       show(this.#body, strandedEdits(new Map(this.#draft?.edits)));
       throw error;
     });
-    const draft = this.#draft;
-    if (!draft) {
-      if (!stored && this.#name !== NEW_ROW) throw new Error(t('The row does not exist.'));
-      return this.#showFields(stored, new Map());
-    }
-    const edits = new Map(draft.edits);
-    this.#pending = draft.pending;
-    this.#stranded = new Map(draft.edits.filter(([name]) => !this.#schema.columns.some(c => c.name === name)));
-    this.#showFields(draft.base && this.#asSeen(new Map(draft.base), edits, stored), edits);
+    this.#show(stored);
   }
 
-  /** Returns the stored row, but with the values of `base` in the columns that saving `edits` compares.
-   *  @type {(base: Values, edits: Values, stored: Values | undefined) => Values} */
-  #asSeen(base, edits, stored) {
-    const guarded = guardedColumns(this.#schema, base, edits);
-    return new Map([...stored ?? base, ...[...base].filter(([name]) => guarded.includes(name))]);
+  /** Shows the draft, with the version of the row on which it is based, or else the stored row.
+   *  @param {Values | undefined} stored */
+  #show(stored) {
+    const draft = this.#draft;
+    if (!draft) return stored || this.#name === NEW_ROW ? this.#showFields(stored, new Map()) : this.#showMissing();
+    this.#pending = draft.pending;
+    this.#stranded = new Map(draft.edits.filter(([name]) => !this.#schema.columns.some(c => c.name === name)));
+    // The stored row supplies the columns that are newer than the draft.
+    const base = draft.base && new Map([...stored ?? [], ...draft.base]);
+    this.#showFields(base, new Map(draft.edits));
+    this.#outdated.hidden = !base || !!this.#pending || this.#isBase(stored);
   }
+
+  #showMissing() {
+    show(this.#body);
+    this.#footer.hidden = true;
+    this.#outdated.hidden = true;
+    this.#problem.textContent = t('The row does not exist.');
+  }
+
+  /** Returns whether a stored row is the version on which the form is based.
+   *  @param {Values | undefined} stored */
+  #isBase(stored) { return !!stored && !!this.#base && sameRow(this.#schema, this.#base, stored); }
 
   /** @type {(base: Values | undefined, edits: Values) => void} */
   #showFields(base, edits) {
@@ -157,6 +171,7 @@ export class RowForm {
     }));
     show(this.#body, strandedEdits(this.#stranded), ...[...this.#fields.values()].map(field => field.element));
     this.#footer.hidden = !this.#writable;
+    this.#outdated.hidden = true;
     this.#showState();
   }
 
@@ -204,6 +219,7 @@ export class RowForm {
     const repeated = !!this.#pending;
     this.#pending ??=
       newWrite(this.#base ? updateStatement(schema, this.#base, this.#edits) : insertStatement(schema, this.#edits));
+    this.#outdated.hidden = true;
     this.#storeDraft();
     drafts.store();
     let result;
@@ -213,27 +229,28 @@ export class RowForm {
       if (repeated ? REFUSED.includes(error.code) : error.code !== 'unknown_outcome') this.#pending = undefined;
       this.#storeDraft();
       if (error.code !== 'rows_mismatch') throw error;
-      return this.#resolve();
+      const stored = await this.#read();
+      if (!this.#base || this.#isBase(stored)) throw ignored();
+      return this.#resolve(stored);
     }
     notify(t('Saved'));
     const key = returnedKey(schema, result);
     this.#finish(key ? JSON.stringify(key) : null);
   }
 
-  /** Finds out why a save has changed no row, and lets the user choose between the edits and the stored row. */
-  async #resolve() {
-    const base = this.#base;
+  /** Lets the user choose between the row in the form and the stored row.
+   *  @param {Values | undefined} stored */
+  async #resolve(stored) {
     const edits = this.#edits;
-    const theirs = await this.#read();
-    if (!base) throw ignored();
-    const columns = theirs ? guardedColumns(this.#schema, base, edits) : storedColumns(this.#schema);
-    if (theirs && agree(base, theirs, columns)) throw ignored();
-    const mine = new Map([...base, ...edits].filter(([name]) => columns.includes(name)));
-    const choice = await askConflict(this.#title, describe(mine, columns), theirs && describe(theirs, columns));
+    const mine = new Map(storedColumns(this.#schema).map(name => [name, this.#fields.get(name)?.value ?? NULL]));
+    this.#outdated.hidden = false;
+    const choice = await chooseVersion(this.#title, mine, edits, stored);
     if (!choice) return;
-    if (choice === 'stored') return this.#finish(theirs ? this.#name : null);
-    this.#showFields(theirs, theirs ? edits : mine);
-    return this.#edits.size ? this.#write() : this.#finish(this.#name);
+    if (choice === 'stored') return this.#finish(stored ? this.#name : null);
+    this.#showFields(stored, choice === 'mine' ? mine : edits);
+    this.#storeDraft();
+    if (!this.#edits.size) this.#finish(this.#name);
+    else if (choice === 'mine') await this.#write();
   }
 
   async #revert() {
@@ -255,7 +272,7 @@ export class RowForm {
     if (!await ask({ title, body, action: t('Delete'), danger: true, run })) return;
     const theirs = found ? undefined : await this.#read();
     if (theirs) {
-      if (agree(base, theirs, storedColumns(this.#schema))) throw ignored();
+      if (this.#isBase(theirs)) throw ignored();
       this.#showFields(theirs, new Map());
       throw new Error(t('Somebody else has changed the row, so it was not deleted. These are its current values.'));
     }
@@ -272,12 +289,3 @@ const ignored = () => new Error(t('Nothing was written. A trigger may have ignor
 const strandedEdits = edits => edits.size > 0 && h('div', { class: 'field stranded' },
   h('p', { class: 'news', role: 'alert' }, t('These edits cannot be saved, because their columns could not be read.')),
   ...[...edits].flatMap(([name, value]) => [h('bdi', {}, name), copyable(value.text || display(value))]));
-
-/** Returns a row as a text to compare. Quotes tell texts from numbers and NULL.
- *  @type {(row: Values, columns: string[]) => string} */
-function describe(row, columns) {
-  return columns.map(name => {
-    const value = row.get(name) ?? NULL;
-    return `${name}: ${value.kind === 'text' || value.kind === 'crlf' ? `'${value.text}'` : display(value)}`;
-  }).join('\n');
-}

@@ -31,6 +31,7 @@ export class Grid {
   #page;
   #schema;
   #altered;
+  #refreshed;
   /** @type {import('./listing.js').ListedRow[]} */ #rows = [];
   #loading = new AbortController();
   #live = h('span', { class: 'role live', hidden: true }, t('Live'));
@@ -38,7 +39,7 @@ export class Grid {
   #previous = iconButton('previous', t('Previous page'), () => this.select({ page: `${this.listing.page - 1}` }));
   #next = iconButton('next', t('Next page'), () => this.select({ page: `${this.listing.page + 1}` }));
   controls = h('div', { class: 'pager' }, this.#live, this.#range, this.#previous, this.#next,
-    iconButton('refresh', t('Refresh'), () => this.refresh()));
+    iconButton('refresh', t('Refresh'), () => this.refresh(this.#refreshed)));
 
   /**
    * @param {import('../console.js').Page} page
@@ -46,11 +47,13 @@ export class Grid {
    * @param {object} owner
    * @param {(name: string, column?: string) => void} owner.open receives the Locator of a clicked row as JSON
    * @param {() => void} owner.altered is called when the definition of the table has changed
+   * @param {() => void} owner.refreshed is called when the refresh button has loaded the rows
    */
-  constructor(page, schema, { open, altered }) {
+  constructor(page, schema, { open, altered, refreshed }) {
     this.#page = page;
     this.#schema = schema;
     this.#altered = altered;
+    this.#refreshed = refreshed;
     // The fields of the table are the positions of the columns, because a column may have any name.
     const columnAt = (/** @type {string | undefined} */ field) => schema.columns[Number(field)]?.name;
     this.table = new Table({
@@ -79,14 +82,17 @@ export class Grid {
     this.refresh();
   }
 
-  async refresh() {
+  /** @param {() => void} [loaded] is called when the rows are shown */
+  async refresh(loaded) {
     if (this.#page.signal.aborted) return;
     this.#loading.abort();
     this.#loading = new AbortController();
     const { signal } = this.#loading;
     const { listing } = this;
     this.#live.hidden = true;
-    if (!await this.#load(listing, signal) || !listing.mayBeLive || document.hidden) return;
+    if (!await this.#load(listing, signal)) return;
+    loaded?.();
+    if (!listing.mayBeLive || document.hidden) return;
     try {
       for await (const rows of listing.follow(signal)) {
         if (signal.aborted) return;

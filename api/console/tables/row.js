@@ -1,7 +1,7 @@
 // Reads one row, and builds the statements that write it.
 
 import { keyColumns } from './schema.js';
-import { NULL, bind, decode, encoded, identifier, resultColumns, storageClass } from './value.js';
+import { NULL, bind, decode, encoded, identifier, resultColumns, same, storageClass } from './value.js';
 
 /** @typedef {import('./schema.js').Schema} Schema */
 /** @typedef {import('./value.js').Statement} Statement */
@@ -34,16 +34,11 @@ export function keyOf(schema, row) {
   return schema.rowid === undefined ? undefined : pick(row, [schema.rowid]);
 }
 
-/**
- * Returns the columns that must still have their values in `base` for `edits` to be saved. SQLite reuses rowids, so a
- * row without a primary key counts as the same row only while all of its columns are unchanged.
- * @type {(schema: Schema, base: Values, edits: Values) => string[]}
- */
-export const guardedColumns = (schema, base, edits) =>
-  (hasPrimaryKey(schema, base) ? [...edits.keys()] : storedColumns(schema));
-
 /** @type {(schema: Schema) => string[]} */
 export const storedColumns = ({ columns }) => columns.filter(column => !column.generated).map(({ name }) => name);
+
+/** @type {(schema: Schema, a: Values, b: Values) => boolean} */
+export const sameRow = (schema, a, b) => storedColumns(schema).every(name => same(a.get(name), b.get(name)));
 
 /** Returns the condition that finds a row. A key is unique in the collation of its index, not of its columns.
  *  @type {(schema: Schema, key: Key, params: any[]) => string} */
@@ -54,11 +49,14 @@ function hasKey({ primaryKey }, key, params) {
   }).join(' AND ');
 }
 
-/** Returns the condition that finds a row only if `columns` have the same bytes and storage classes as in `base`.
- *  @type {(schema: Schema, base: Values, columns: string[], params: any[]) => string} */
-function isUnchanged(schema, base, columns, params) {
+/**
+ * Returns the condition that finds a row only if all columns have the same bytes and storage classes as in `base`. The
+ * key alone does not identify a row, because a new row can get the key of a deleted row.
+ * @type {(schema: Schema, base: Values, params: any[]) => string}
+ */
+function isUnchanged(schema, base, params) {
   const found = hasKey(schema, /** @type {Key} */ (keyOf(schema, base)), params);
-  const equal = pick(base, columns).map(([name, value]) => {
+  const equal = pick(base, storedColumns(schema)).map(([name, value]) => {
     const c = identifier(name);
     return `+${c} IS ${bind(value, params)} COLLATE BINARY AND typeof(${c}) = '${storageClass(value)}'`;
   });
@@ -100,7 +98,7 @@ export function insertStatement(schema, values) {
 export function updateStatement(schema, base, edits) {
   /** @type {any[]} */ const params = [];
   const set = [...edits].map(([name, value]) => `${identifier(name)} = ${bind(value, params)}`).join(', ');
-  const where = isUnchanged(schema, base, guardedColumns(schema, base, edits), params);
+  const where = isUnchanged(schema, base, params);
   const sql = `UPDATE${orAbort(schema)} ${identifier(schema.name)} SET ${set} WHERE ${where} ${returningKey(schema)}`;
   return { sql, params };
 }
@@ -108,6 +106,6 @@ export function updateStatement(schema, base, edits) {
 /** @type {(schema: Schema, base: Values) => Statement} */
 export function deleteStatement(schema, base) {
   /** @type {any[]} */ const params = [];
-  const where = isUnchanged(schema, base, storedColumns(schema), params);
+  const where = isUnchanged(schema, base, params);
   return { sql: `DELETE FROM ${identifier(schema.name)} WHERE ${where}`, params };
 }

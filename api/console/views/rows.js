@@ -41,7 +41,8 @@ export async function rows(page) {
  * @param {import('../tables/schema.js').Schema} schema
  */
 function browseRows(page, schema) {
-  const grid = new Grid(page, schema, { open, altered: page.reopen });
+  /** @type {RowForm | undefined} */ let form;
+  const grid = new Grid(page, schema, { open, altered: page.reopen, refreshed: () => form?.refresh() });
   const filter = conditionsForm(schema, grid.listing.conditions,
     conditions => grid.select({ where: conditions.length ? JSON.stringify(conditions) : null }));
   const facts = [typeLabel(schema), !isWritable(schema) && t('read-only'),
@@ -65,7 +66,8 @@ function browseRows(page, schema) {
     /** @type {import('../tables/form.js').Owner} */ const owner = {
       signal: editing.signal, open, readAt: position => grid.readAt(position), changed: () => grid.refresh(),
     };
-    show(detail, name !== null && new RowForm(schema, name, owner, column).element);
+    form = name === null ? undefined : new RowForm(schema, name, owner, column);
+    show(detail, form?.element);
   }
 
   show(page.root, filter.form, view);
