@@ -123,6 +123,31 @@ func (p console) insertRows() {
 	p.expect(cells(0), "1")
 }
 
+// typeIntoFields types into columns without a type, and presses Enter in fields with one line and with two.
+func (p console) typeIntoFields() {
+	p.t.Helper()
+	p.exec(`CREATE TABLE owners(id INTEGER PRIMARY KEY, code TEXT UNIQUE); INSERT INTO owners VALUES (2, '2');
+		CREATE TABLE pets(name, owner REFERENCES owners, code REFERENCES owners(code), age, chip, chosen)`)
+	p.openTable("pets")
+	p.click("New row")
+	p.setKind("chosen", "text")
+	p.set("chip", "007")
+	for _, column := range []string{"owner", "code", "age", "chosen", "name"} {
+		p.set(column, "2")
+	}
+	p.write("pac")
+	p.press("Enter")
+	p.settled()
+	p.holds("SELECT json_array(name, owner, code, age, chip, chosen) FROM pets", `["2pac",2,"2",2,"007","2"]`)
+
+	p.set("name", "Rex")
+	const shift = 8
+	p.do(p.session, "Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "key": "Enter", "text": "\r", "modifiers": shift}, nil)
+	p.press("Enter")
+	p.save()
+	p.expect(cells(0), "Rex↵↵")
+}
+
 // rowIdentity edits the second of two rows that are hard to tell apart.
 func (p console) rowIdentity() {
 	p.t.Helper()

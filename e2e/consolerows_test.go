@@ -25,6 +25,7 @@ func TestConsoleRows(t *testing.T) {
 	p.movedRows()
 	p.exactValues()
 	p.insertRows()
+	p.typeIntoFields()
 	p.rowIdentity()
 	p.replacedRow()
 	p.refreshForm()

@@ -9,7 +9,7 @@ import { Field } from './field.js';
 import { referenceLinks, tableURL } from './filter.js';
 import { rowTitle } from './grid.js';
 import { deleteStatement, insertStatement, readRow, returnedKey, sameRow, storedColumns, updateStatement } from './row.js';
-import { isWritable, readDependents } from './schema.js';
+import { expectedType, isWritable, readDependents } from './schema.js';
 import { DEFAULT, NULL, display } from './value.js';
 import { REFUSED, mayInsertAgain, newWrite, send } from './write.js';
 
@@ -165,6 +165,7 @@ export class RowForm {
       return [name, new Field(column, {
         base: base ? base.get(name) ?? NULL : DEFAULT,
         value: edits.get(name),
+        type: expectedType(schema, column),
         placeholder: automatic ? t('automatic') : fallback ?? (notnull ? t('required') : 'NULL'),
         links: base ? referenceLinks(schema, name, base) : [],
       })];

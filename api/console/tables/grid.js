@@ -10,11 +10,15 @@ import { display, shorten } from './value.js';
 /** The number of hexadecimal digits of a blob in a cell. A UUID fits. */
 const BLOB_DIGITS = 32;
 
+/** Displays a value with a sign for each line break.
+ *  @type {(value: import('./value.js').Value) => string} */
+const oneLine = value => display(value).replaceAll('\n', '↵');
+
 /** Names a row for the user.
  *  @type {(locator: Locator) => string} */
 export const rowTitle = locator => (typeof locator === 'number'
   ? t('Row {number}', { number: locator + 1 })
-  : locator.map(([name, value]) => `${name} ${display(shorten(value, 60))}`).join(', '));
+  : locator.map(([name, value]) => `${name} ${oneLine(shorten(value, 60))}`).join(', '));
 
 /** @param {import('./value.js').Value} value */
 function cell(value) {
@@ -22,7 +26,7 @@ function cell(value) {
     case 'null': return h('code', { class: 'null' }, 'NULL');
     case 'number': return h('code', { class: 'numeral' }, value.text);
     case 'blob': case 'bytes': return h('code', { class: 'keyword' }, display(shorten(value, BLOB_DIGITS)));
-    default: return h('bdi', {}, display(value));
+    default: return h('bdi', {}, oneLine(value));
   }
 }
 

@@ -18,7 +18,12 @@ import { t } from '../i18n.js';
 
 /** @typedef {{name: string, desc?: number, coll?: string}} Term a column of an index, with its order and collation */
 /** @typedef {{name: string, origin: string, sql: string | null, terms: Term[]}} Index */
-/** @typedef {{table: string, columns: [from: string, to: string][]}} ForeignKey */
+
+/**
+ * @typedef {object} ForeignKey
+ * @property {string} table the referenced table
+ * @property {[from: string, to: string, type: string][]} columns `type` is the declared type of the column `to`
+ */
 
 /**
  * @typedef {object} Schema
@@ -48,7 +53,8 @@ const INDEXES = `SELECT i.name, i.origin,
   FROM pragma_index_list(?) i JOIN pragma_index_xinfo(i.name) c WHERE c.key GROUP BY i.name`;
 
 /** A foreign key that names no columns references the primary key. */
-const FOREIGN_KEYS = `SELECT f."table", json_group_array(json_array(f."from", c.name) ORDER BY f.seq) AS columns
+const FOREIGN_KEYS = `SELECT f."table",
+    json_group_array(json_array(f."from", c.name, c.type) ORDER BY f.seq) AS columns
   FROM pragma_foreign_key_list(?) f JOIN pragma_table_xinfo(f."table") c
   WHERE ifnull(c.name = f."to" COLLATE NOCASE, c.pk = f.seq + 1) GROUP BY f.id`;
 
@@ -109,8 +115,15 @@ export const keyColumns = ({ primaryKey, rowid }) =>
   [...new Set([...primaryKey.map(term => term.name), ...rowid === undefined ? [] : [rowid]])];
 
 /** Returns whether SQLite converts numbers to text for a column.
- *  @type {(column: Column) => boolean} */
+ *  @type {(column: {type: string}) => boolean} */
 export const hasTextAffinity = ({ type }) => /CHAR|CLOB|TEXT/i.test(type) && !/INT/i.test(type);
+
+/** Returns the declared type of a column, or else the type of a column that it references, if either has a type.
+ *  @type {(schema: Schema, column: Column) => string | undefined} */
+export function expectedType({ foreignKeys }, column) {
+  const references = foreignKeys.flatMap(key => key.columns).filter(([from]) => from === column.name);
+  return [column.type, ...references.map(([, , type]) => type)].find(type => type && fold(type) !== 'any');
+}
 
 /** Returns the label of everything but an ordinary table.
  *  @type {(table: {type: Listed['type']}) => string} */
