@@ -119,6 +119,7 @@ func (p console) insertRows() {
 	p.save()
 	p.wait(".editor h2", "id 9007199254740993")
 	p.holds("SELECT id || quote(plan) FROM "+table, "1'pro' 9007199254740993NULL")
+	p.exec("INSERT INTO logins VALUES (9007199254740993)")
 	p.confirm("Delete", "logins (ON DELETE CASCADE)")
 	p.expect(cells(0), "1")
 }

@@ -131,6 +131,7 @@ export const firstStep = (symbol, title, text, ...steps) => (
 /**
  * Lists the first five of the items that a dialog asks about, and counts the rest.
  * @param {string[]} items
+ * @returns {Child[]}
  */
 export function shortList(items) {
   const shown = items.slice(0, 5);

@@ -1,4 +1,4 @@
-import { ask, copyable, notify, report, shortList } from '../dialog.js';
+import { ask, copyable, notify, report } from '../dialog.js';
 import { h, iconButton, show } from '../dom.js';
 import { confirmDiscard, drafts } from '../drafts.js';
 import { submitOnCtrlS } from '../editor.js';
@@ -8,8 +8,11 @@ import { chooseVersion } from './conflict.js';
 import { Field } from './field.js';
 import { referenceLinks, tableURL } from './filter.js';
 import { rowTitle } from './grid.js';
-import { deleteStatement, insertStatement, readRow, returnedKey, sameRow, storedColumns, updateStatement } from './row.js';
-import { expectedType, isWritable, readDependents } from './schema.js';
+import { describeImpact, readImpact } from './impact.js';
+import {
+  deleteStatement, insertStatement, readRow, returnedKey, sameRow, storedColumns, updateStatement,
+} from './row.js';
+import { expectedType, isWritable } from './schema.js';
 import { DEFAULT, NULL, display } from './value.js';
 import { REFUSED, mayInsertAgain, newWrite, send } from './write.js';
 
@@ -211,31 +214,53 @@ export class RowForm {
     if (!this.#owner.signal.aborted) this.#owner.open(name);
   }
 
+  /** Returns the write that saves the edits, or undefined if the user rejects its effects on other rows. */
+  async #prepare() {
+    const schema = this.#schema;
+    if (!this.#base) return newWrite(insertStatement(schema, this.#edits));
+    const impact = await readImpact(schema, this.#base, this.#edits);
+    if (impact.effects.length) {
+      const title = t('Save {name}?', { name: this.#title });
+      if (!await ask({ title, body: await describeImpact(impact), action: t('Save'), danger: true })) return undefined;
+    }
+    return newWrite(updateStatement(schema, this.#base, this.#edits, impact.guard), impact.counts);
+  }
+
+  /** Explains why a write has had no effect, although nobody has changed the row. A deletion has no `edits`.
+   *  @param {Write} write
+   *  @param {Values} [edits] */
+  async #whyUnwritten({ counts }, edits) {
+    const impact = this.#base && await readImpact(this.#schema, this.#base, edits);
+    return new Error(impact?.counts === counts
+      ? t('Nothing was written. A trigger may have ignored the change.')
+      : t('Nothing was written, because the number of affected rows has changed. Try again to see the number.'));
+  }
+
   /** @returns {Promise<void>} */
   async #write() {
     const [invalid] = [...this.#fields.values()].filter(field => !field.validate());
     if (invalid) return invalid.focus();
     if (this.#pending && !this.#base && !await mayInsertAgain(this.#pending)) return;
-    const schema = this.#schema;
     const repeated = !!this.#pending;
-    this.#pending ??=
-      newWrite(this.#base ? updateStatement(schema, this.#base, this.#edits) : insertStatement(schema, this.#edits));
+    const write = this.#pending ?? await this.#prepare();
+    if (!write) return;
+    this.#pending = write;
     this.#outdated.hidden = true;
     this.#storeDraft();
     drafts.store();
     let result;
     try {
-      result = await send(this.#pending);
+      result = await send(write);
     } catch (/** @type {any} */ error) {
       if (repeated ? REFUSED.includes(error.code) : error.code !== 'unknown_outcome') this.#pending = undefined;
       this.#storeDraft();
       if (error.code !== 'rows_mismatch') throw error;
       const stored = await this.#read();
-      if (!this.#base || this.#isBase(stored)) throw ignored();
+      if (!this.#base || this.#isBase(stored)) throw await this.#whyUnwritten(write, this.#edits);
       return this.#resolve(stored);
     }
     notify(t('Saved'));
-    const key = returnedKey(schema, result);
+    const key = returnedKey(this.#schema, result);
     this.#finish(key ? JSON.stringify(key) : null);
   }
 
@@ -260,10 +285,10 @@ export class RowForm {
 
   async #remove() {
     const base = /** @type {Values} */ (this.#base);
-    const write = newWrite(deleteStatement(this.#schema, base));
-    const dependents = await readDependents(this.#schema.name);
-    const body = !dependents.length ? [] : [h('p', {}, t('This also affects the rows that reference it in:')),
-      ...shortList(dependents.map(({ name, on_delete }) => `${name} (ON DELETE ${on_delete})`))];
+    const impact = await readImpact(this.#schema, base);
+    const write = newWrite(deleteStatement(this.#schema, base, impact.guard), impact.counts);
+    const body = await describeImpact(impact);
+    if (this.#owner.signal.aborted) return; // The user has left the row while the console was counting.
     let found = true;
     const run = () => send(write).catch(error => {
       if (error.code !== 'rows_mismatch') throw error;
@@ -273,7 +298,7 @@ export class RowForm {
     if (!await ask({ title, body, action: t('Delete'), danger: true, run })) return;
     const theirs = found ? undefined : await this.#read();
     if (theirs) {
-      if (this.#isBase(theirs)) throw ignored();
+      if (this.#isBase(theirs)) throw await this.#whyUnwritten(write);
       this.#showFields(theirs, new Map());
       throw new Error(t('Somebody else has changed the row, so it was not deleted. These are its current values.'));
     }
@@ -282,8 +307,6 @@ export class RowForm {
     this.#finish(null);
   }
 }
-
-const ignored = () => new Error(t('Nothing was written. A trigger may have ignored the change.'));
 
 /** Shows edits that have no field, so that the user can copy them.
  *  @param {Values} edits */

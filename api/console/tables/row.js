@@ -7,6 +7,7 @@ import { NULL, bind, decode, encoded, identifier, resultColumns, same, storageCl
 /** @typedef {import('./value.js').Statement} Statement */
 /** @typedef {import('./value.js').Values} Values */
 /** @typedef {[column: string, value: import('./value.js').Value][]} Key identifies one row */
+/** @typedef {(params: any[]) => string} Guard returns a further condition of a write, and appends its parameters */
 
 /** @type {(row: Values, columns: string[]) => Key} */
 const pick = (row, columns) => columns.map(name => [name, row.get(name) ?? NULL]);
@@ -42,7 +43,7 @@ export const sameRow = (schema, a, b) => storedColumns(schema).every(name => sam
 
 /** Returns the condition that finds a row. A key is unique in the collation of its index, not of its columns.
  *  @type {(schema: Schema, key: Key, params: any[]) => string} */
-function hasKey({ primaryKey }, key, params) {
+export function hasKey({ primaryKey }, key, params) {
   return key.map(([name, value]) => {
     const collation = primaryKey.find(term => term.name === name)?.coll ?? 'BINARY';
     return `${identifier(name)} = ${bind(value, params)} COLLATE ${identifier(collation)}`;
@@ -94,18 +95,18 @@ export function insertStatement(schema, values) {
   return { sql: `INSERT${orAbort(schema)} INTO ${identifier(schema.name)} ${row} ${returningKey(schema)}`, params };
 }
 
-/** @type {(schema: Schema, base: Values, edits: Values) => Statement} */
-export function updateStatement(schema, base, edits) {
+/** @type {(schema: Schema, base: Values, edits: Values, guard: Guard) => Statement} */
+export function updateStatement(schema, base, edits, guard) {
   /** @type {any[]} */ const params = [];
   const set = [...edits].map(([name, value]) => `${identifier(name)} = ${bind(value, params)}`).join(', ');
-  const where = isUnchanged(schema, base, params);
+  const where = `${isUnchanged(schema, base, params)} AND ${guard(params)}`;
   const sql = `UPDATE${orAbort(schema)} ${identifier(schema.name)} SET ${set} WHERE ${where} ${returningKey(schema)}`;
   return { sql, params };
 }
 
-/** @type {(schema: Schema, base: Values) => Statement} */
-export function deleteStatement(schema, base) {
+/** @type {(schema: Schema, base: Values, guard: Guard) => Statement} */
+export function deleteStatement(schema, base, guard) {
   /** @type {any[]} */ const params = [];
-  const where = isUnchanged(schema, base, params);
+  const where = `${isUnchanged(schema, base, params)} AND ${guard(params)}`;
   return { sql: `DELETE FROM ${identifier(schema.name)} WHERE ${where}`, params };
 }

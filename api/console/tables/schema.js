@@ -23,6 +23,8 @@ import { t } from '../i18n.js';
  * @typedef {object} ForeignKey
  * @property {string} table the referenced table
  * @property {[from: string, to: string, type: string][]} columns `type` is the declared type of the column `to`
+ * @property {string} on_delete
+ * @property {string} on_update
  */
 
 /**
@@ -53,20 +55,17 @@ const INDEXES = `SELECT i.name, i.origin,
   FROM pragma_index_list(?) i JOIN pragma_index_xinfo(i.name) c WHERE c.key GROUP BY i.name`;
 
 /** A foreign key that names no columns references the primary key. */
-const FOREIGN_KEYS = `SELECT f."table",
+const FOREIGN_KEYS = `SELECT f."table", f.on_delete, f.on_update,
     json_group_array(json_array(f."from", c.name, c.type) ORDER BY f.seq) AS columns
   FROM pragma_foreign_key_list(?) f JOIN pragma_table_xinfo(f."table") c
   WHERE ifnull(c.name = f."to" COLLATE NOCASE, c.pk = f.seq + 1) GROUP BY f.id`;
-
-const DEPENDENTS = `SELECT DISTINCT s.name, f.on_delete FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) f
-  WHERE s.type = 'table' AND f."table" = ? COLLATE NOCASE AND f.on_delete NOT IN ('NO ACTION', 'RESTRICT') ORDER BY 1`;
 
 /** @type {(sql: string, ...params: string[]) => Promise<any[]>} */
 const query = (sql, ...params) => session.background.query(sql, params);
 
 /** SQLite ignores the case of ASCII letters in names.
  *  @type {(name: string) => string} */
-const fold = name => name.replace(/[A-Z]/g, letter => letter.toLowerCase());
+export const fold = name => name.replace(/[A-Z]/g, letter => letter.toLowerCase());
 
 /** Lists the tables and views, including views that cannot be compiled.
  *  @type {() => Promise<Listed[]>} */
@@ -74,10 +73,6 @@ export const listTables = () => query(TABLES);
 
 /** @type {(table: string) => Promise<Column[]>} */
 export const readColumns = table => query(COLUMNS, table);
-
-/** Lists the tables whose rows may change or disappear when a row of `table` is deleted.
- *  @type {(table: string) => Promise<{name: string, on_delete: string}[]>} */
-export const readDependents = table => query(DEPENDENTS, table);
 
 /** @type {(tables: Listed[], name: string) => Listed | undefined} */
 export const findTable = (tables, name) => tables.find(table => fold(table.name) === fold(name));

@@ -7,7 +7,10 @@ import { newID } from '../transfer.js';
 import { t } from '../i18n.js';
 
 /** @typedef {import('./value.js').Statement} Statement */
-/** @typedef {Statement & {id: string, bearer: string, time: number}} Write `id` is the idempotency key */
+/**
+ * @typedef {Statement & {id: string, bearer: string, time: number, counts?: string}} Write `id` is the idempotency key,
+ *   and `counts` belongs to the Impact that the statement requires
+ */
 
 /** The errors that prove that no attempt of a write has taken effect. */
 export const REFUSED = ['rows_mismatch', 'sqlite_error'];
@@ -19,8 +22,9 @@ const REMEMBERED = 300_000;
 const bearer = () => JSON.stringify(session.grants.claims ?? {});
 
 /** The id is not a UUID, because nodes would refuse it if the browser's clock is wrong.
- *  @type {(statement: Statement) => Write} */
-export const newWrite = statement => ({ ...statement, id: `console-${newID()}`, bearer: bearer(), time: Date.now() });
+ *  @type {(statement: Statement, counts?: string) => Write} */
+export const newWrite = (statement, counts) =>
+  ({ ...statement, counts, id: `console-${newID()}`, bearer: bearer(), time: Date.now() });
 
 /** @param {Write} write */
 export const send = ({ sql, params, id }) => session.once(id).exec(sql, params, { expect_rows: 1 });
