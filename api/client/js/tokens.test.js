@@ -146,6 +146,19 @@ const tests = {
     deepEqual(sent('/v1/state/k'), [ann[0]]);
   },
 
+  async 'a delete by filter and a worker keep their user for all requests'() {
+    const job = { id: '1', doc: { attempts: 1 } }, none = { documents: [] };
+    const operations = [
+      [db => db.documents('d').deleteMatching({ n: 1 }), [{ more: true }, {}]],
+      [db => db.queue('q').work(60_000, () => {}, { wait_ms: 0 }), [{ documents: [job] }, { results: [{}, none] }, none]],
+    ];
+    for (const [operation, bodies] of operations) {
+      const tokens = [ann[0]], { db, sent } = await start([], bodies.map(body => [200, body]));
+      await operation(db.with({ key: () => tokens.pop() ?? bob }));
+      deepEqual(sent('/v1/'), bodies.map(() => ann[0]));
+    }
+  },
+
   async 'only the waiters of one user share a view of a queue'() {
     const tokens = [], { db, sent } = await start(tokens, Array(3).fill([200, { documents: [] }])), queue = db.queue('q');
     for (tokens[0] of [ann[0], ann[0], bob]) queue.claim(1_000);
