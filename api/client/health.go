@@ -21,7 +21,8 @@ func (c *Client) Ready(ctx context.Context) (report string, err error) {
 
 func (c *Client) checks(ctx context.Context, path string) (string, error) {
 	e, _ := c.pick(toNear, 0)
-	res, err := c.core.exchange(ctx, e, &request{method: http.MethodGet, path: path, credential: c.firstCredential()}, nil)
+	r := &request{method: http.MethodGet, path: path, credential: c.firstCredential()}
+	res, err := c.core.exchange(ctx, e, r, nil)
 	if err != nil {
 		return "", err
 	}

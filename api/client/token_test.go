@@ -46,7 +46,8 @@ func TestTokenCases(t *testing.T) {
 	}
 	for _, c := range readCases[tokenCase](t, "tokens.json") {
 		for name, s := range situations {
-			if got := s.allows(credentialOf(c.Refused), credentialOf(c.Fresh)); got != slices.Contains(c.Continues, name) {
+			got := s.allows(credentialOf(c.Refused), credentialOf(c.Fresh))
+			if got != slices.Contains(c.Continues, name) {
 				t.Errorf("%s: %s continues: %v", c.Name, name, got)
 			}
 		}

@@ -95,7 +95,7 @@ func TestCallKeepsItsUser(t *testing.T) {
 		for seed := range *seeds {
 			t.Run(fmt.Sprint(d.name, "/", seed), func(t *testing.T) {
 				t.Parallel()
-				switchUsers(t, d, uint64(seed))
+				switchUsers(t, d, seed)
 			})
 		}
 	}
