@@ -13,8 +13,8 @@
 #
 #   export KISSVDB_ENDPOINTS=127.0.0.1:9917,127.0.0.1:9927,127.0.0.1:9937
 #
-# Set RUSTKISS_API_KEY in the environment to protect the API. Without it, the API
-# is open.
+# Set RUSTKISS_API_KEY or KISSVDB_API_KEY in the environment to protect the API.
+# Without a key, the API is open.
 #
 # The service certs creates the certificates by which the nodes recognize each
 # other, and renews them whenever the cluster starts. Here the nodes share its
@@ -40,6 +40,7 @@ x-node: &node
 
 x-environment: &environment
   RUSTKISS_API_KEY: ${RUSTKISS_API_KEY:-}
+  KISSVDB_API_KEY: ${KISSVDB_API_KEY:-}
   SQLITE_ENABLED: "1"
   LOGS: ${LOGS:-info}
   GOMEMLIMIT: 900MiB # below mem_limit, so that Go frees memory in time

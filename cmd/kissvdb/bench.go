@@ -12,7 +12,7 @@ import (
 // benchCommand measures a running cluster.
 type benchCommand struct {
 	Endpoints   string        `env:"KISSVDB_ENDPOINTS" default:"http://127.0.0.1:9917" placeholder:"URL,..." help:"URLs of nodes of the cluster."`
-	APIKey      Secret        `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" help:"Key of the API."`
+	APIKey      Secret        `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key of the API."`
 	Op          string        `enum:"put,get,mixed,stream,ingest,search,tx,sql-insert,sql-select" default:"put" help:"What to measure: put, get, mixed, stream, ingest (write vectors), search (vectors), tx (transactions over all models), sql-insert or sql-select."`
 	To          string        `enum:"leader,all" default:"leader" help:"Where to send requests or open streams: to the leader, or to all endpoints in turn."`
 	Consistency string        `enum:"local,linearizable" default:"local" help:"Consistency of reads: local or linearizable."`

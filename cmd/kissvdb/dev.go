@@ -34,7 +34,7 @@ type devCommand struct {
 	DataDir   Path   `default:"./data" help:"Folder for the data, with a folder for each node in it."`
 	Ephemeral bool   `help:"Use a temporary folder for the data, and delete it at the end."`
 	Port      int64  `default:"9917" max:"65000" help:"API port of the first node. The next nodes use ports 10 higher each. The peer port is always one above the API port."`
-	APIKey    Secret `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" help:"Key that every request must have. Unset leaves the API open."`
+	APIKey    Secret `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key that every request must have. Unset leaves the API open."`
 	TokenKey  Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs access tokens, if the API requires a key. Unset is the API key."`
 }
 
@@ -270,7 +270,8 @@ func childEnviron(environ []string) []string {
 			"CLUSTER_ADDR", "CLUSTER_BIND", "CLUSTER_PEERS", "CLUSTER_JOIN", "CLUSTER_NON_VOTER",
 			"CLUSTER_TLS_CERT", "CLUSTER_TLS_KEY", "CLUSTER_TLS_CA",
 			"ADVERTISE_URL", "SQLITE_DB_PATH", "TLS_CERT", "TLS_KEY",
-			"RUSTKISS_API_KEY", "API_KEY", "RUSTKISS_API_KEY_PREVIOUS", "API_KEY_PREVIOUS", "TOKEN_KEY":
+			"RUSTKISS_API_KEY", "API_KEY", "KISSVDB_API_KEY", "TOKEN_KEY",
+			"RUSTKISS_API_KEY_PREVIOUS", "API_KEY_PREVIOUS", "KISSVDB_API_KEY_PREVIOUS":
 		default:
 			kept = append(kept, pair)
 		}

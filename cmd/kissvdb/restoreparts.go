@@ -22,7 +22,7 @@ type PartialRestore struct {
 	As        *string   `placeholder:"NAME" group:"Into a running cluster:" help:"Copy the one table or collection of --only under this name, without triggers and foreign keys."`
 	Overwrite bool      `group:"Into a running cluster:" help:"Replace documents, vectors, rows and keys that exist there, and give existing tables the indexes and triggers of the backup. Otherwise they are kept."`
 	DryRun    bool      `group:"Into a running cluster:" help:"Only count what would be copied, and list the changes of schema."`
-	APIKey    Secret    `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" group:"Into a running cluster:" help:"Its API key, or a token."`
+	APIKey    Secret    `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" group:"Into a running cluster:" help:"Its API key, or a token."`
 	TLSCA     Path      `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"Into a running cluster:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
 	TLSCert   Path      `env:"TLS_CERT" placeholder:"FILE" group:"Into a running cluster:" help:"A certificate to accept for any host, such as that of the node on this machine."`
 

@@ -5,7 +5,7 @@ package main
 // variable counts as unset. The table in docs/SETTINGS.md is generated from this struct.
 type Settings struct {
 	Endpoint
-	APIKeyPrevious     Secret         `env:"RUSTKISS_API_KEY_PREVIOUS,API_KEY_PREVIOUS" placeholder:"KEY" group:"HTTP API:" help:"Previous key, which is still accepted while keys are rotated."`
+	APIKeyPrevious     Secret         `env:"RUSTKISS_API_KEY_PREVIOUS,API_KEY_PREVIOUS,KISSVDB_API_KEY_PREVIOUS" placeholder:"KEY" group:"HTTP API:" help:"Previous key, which is still accepted while keys are rotated."`
 	TokenKey           Secret         `env:"TOKEN_KEY" placeholder:"KEY" group:"HTTP API:" help:"Key of at least 32 bytes that signs access tokens. If unset, the API key signs them."`
 	TokenAudience      string         `env:"TOKEN_AUDIENCE" placeholder:"NAME" group:"HTTP API:" help:"Name of this cluster in access tokens. A token that has the claim aud must list it."`
 	AdvertiseURL       AdvertisedURLs `env:"ADVERTISE_URL" placeholder:"http://BIND:PORT" group:"HTTP API:" help:"How clients reach this node. Separate several URLs with commas, if some clients are in another network."`
@@ -85,7 +85,7 @@ type Endpoint struct {
 	Port       int64  `env:"PORT_RUST_KISS_VDB,PORT" default:"9917" max:"65535" group:"HTTP API:" help:"Port of the API."`
 	Bind       Host   `env:"BIND_ADDR" default:"127.0.0.1" group:"HTTP API:" help:"Address or host name on which the API listens."`
 	UnsafeBind bool   `xor:"bind" group:"HTTP API:" help:"Listen on all addresses, like --bind 0.0.0.0."`
-	APIKey     Secret `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" group:"HTTP API:" help:"Key that every request must present. Unset leaves the API open."`
+	APIKey     Secret `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" group:"HTTP API:" help:"Key that every request must present. Unset leaves the API open."`
 	TLSCert    Path   `env:"TLS_CERT" placeholder:"FILE" group:"HTTP API:" help:"Certificate of the API, in PEM format. Enables HTTPS."`
 	TLSKey     Path   `env:"TLS_KEY" placeholder:"FILE" group:"HTTP API:" help:"Private key of that certificate, in PEM format."`
 }

@@ -225,6 +225,8 @@ func TestPrecedence(t *testing.T) {
 		{"defaults", nil, nil, 9917, "", "127.0.0.1"},
 		{"the old variables", []string{"PORT=1", "API_KEY=b"}, nil, 1, "b", "127.0.0.1"},
 		{"the first variable wins", []string{"PORT=1", "PORT_RUST_KISS_VDB=2", "API_KEY=b", "RUSTKISS_API_KEY=a"}, nil, 2, "a", "127.0.0.1"},
+		{"the key under the product's name", []string{"PORT=1", "KISSVDB_API_KEY=c"}, nil, 1, "c", "127.0.0.1"},
+		{"the product's name comes last", []string{"PORT=1", "KISSVDB_API_KEY=c", "API_KEY=b"}, nil, 1, "b", "127.0.0.1"},
 		{"an empty variable is unset", []string{"PORT=1", "PORT_RUST_KISS_VDB=", "API_KEY=b", "RUSTKISS_API_KEY=", "BIND_ADDR="}, nil, 1, "b", "127.0.0.1"},
 		{"a variable that is not asked may be bad", []string{"PORT=x", "PORT_RUST_KISS_VDB=2"}, nil, 2, "", "127.0.0.1"},
 		{"flags win", []string{"PORT=1", "PORT_RUST_KISS_VDB=2", "API_KEY=b", "RUSTKISS_API_KEY=a", "BIND_ADDR=::1"},

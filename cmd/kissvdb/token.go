@@ -32,7 +32,7 @@ type tokenCommand struct {
 	RateBytes    int64 `placeholder:"N" max:"1000000000000" help:"How many bytes a second each node allows the bearer to send, store and receive. If unset, there is no limit."`
 	RateStreams  int64 `placeholder:"N" max:"1000000000" help:"How many event streams the bearer may have open on each node. If unset, there is no limit."`
 
-	APIKey   Secret `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" help:"Key of the API. It signs if there is no token key."`
+	APIKey   Secret `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key of the API. It signs if there is no token key."`
 	TokenKey Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs tokens, if the nodes have one."`
 
 	Audience string `env:"TOKEN_AUDIENCE" placeholder:"NAME" help:"Limits the token to clusters with this TOKEN_AUDIENCE, or with none."`

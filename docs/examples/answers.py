@@ -146,7 +146,8 @@ def main(command: str = "", *args: str) -> None:
         sys.exit(__doc__)
     endpoints = os.environ.get("KISSVDB_ENDPOINTS", "http://localhost:9917").split(",")
     try:
-        with Client(endpoints, os.environ.get("RUSTKISS_API_KEY", "")) as db:
+        key = os.environ.get("RUSTKISS_API_KEY") or os.environ.get("KISSVDB_API_KEY", "")
+        with Client(endpoints, key) as db:
             # Each run is a new session, which must see the writes of earlier runs.
             commands[command, len(args)](db.using(consistency="linearizable"), *args)
     except (Error, OSError) as error:

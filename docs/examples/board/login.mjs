@@ -6,7 +6,8 @@ import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 
-const { RUSTKISS_API_KEY: key = '', PORT: port = 8080 } = process.env;
+const key = process.env.RUSTKISS_API_KEY || process.env.KISSVDB_API_KEY || '';
+const port = process.env.PORT ?? 8080;
 if (key.length < 32) throw new Error('set RUSTKISS_API_KEY to the key of the cluster, which needs 32 bytes to sign tokens');
 
 /** Returns a JWT with which a user reads the tasks of a team, and changes only their own.

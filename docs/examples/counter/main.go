@@ -8,6 +8,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -29,7 +30,7 @@ func main() {
 func count(ctx context.Context) error {
 	c, err := client.Open(client.Config{
 		Endpoints: []string{"http://127.0.0.1:9917", "http://127.0.0.1:9927", "http://127.0.0.1:9937"},
-		APIKey:    os.Getenv("RUSTKISS_API_KEY"),
+		APIKey:    cmp.Or(os.Getenv("RUSTKISS_API_KEY"), os.Getenv("KISSVDB_API_KEY")),
 	})
 	if err != nil {
 		return err
