@@ -44,6 +44,8 @@ type storedData struct {
 //     row id, and an INSERT that missed a row because it ran with the plan for earlier parameters.
 //   - format-6 was written by commit fb9f638. It has the entry that founds a cluster with record format 13, a partial
 //     index that fits only some parameters of a statement, and an update through a view.
+//   - format-7 was written by commit 386d0c8. It has record format 14, with updates through nested views before and
+//     after an index is added to an analyzed table.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	samples, err := filepath.Glob(*stored)
