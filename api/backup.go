@@ -3,10 +3,14 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/backup"
@@ -34,13 +38,35 @@ func (h *backupHandlers) incremental(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	var stored struct{ Files archive.Stored }
-	if err := json.Unmarshal(body, &stored); err != nil {
+	stored, err := decodeStoredFiles(body)
+	if err != nil {
 		return fault.New(fault.InvalidArgument, "the body is not a valid list of files: %v", err)
 	}
 	return h.send(w, r, archive.WriteChanges, func(ctx context.Context) (*archive.Backup, error) {
-		return h.service.Changes(ctx, stored.Files)
+		return h.service.Changes(ctx, stored)
 	})
+}
+
+// decodeStoredFiles decodes the body of a request for an incremental backup. It leaves out the files of which a
+// backup can omit nothing, because a long list of empty objects would take 20 times its size.
+func decodeStoredFiles(body []byte) (stored archive.Stored, err error) {
+	var list struct{ Files jsontext.Value }
+	if err := json.Unmarshal(body, &list); err != nil || wire.IsNull(list.Files) {
+		return nil, err
+	}
+	if list.Files.Kind() != '[' {
+		return nil, errors.New("files must be an array")
+	}
+	for element := range wire.Elements(list.Files) {
+		var file archive.StoredFile
+		if err := json.Unmarshal(element, &file); err != nil {
+			return nil, err
+		}
+		if file.ID != "" && file.Size > 0 {
+			stored = append(stored, file)
+		}
+	}
+	return stored, nil
 }
 
 // send obtains a backup from the take callback, and streams it to the client with the write callback. If

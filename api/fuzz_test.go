@@ -122,7 +122,7 @@ func FuzzExecBody(f *testing.F) {
 		var decoded execBody
 		var exec exec
 		if err = wire.DecodeObject(parsed, "the body", &decoded); err == nil {
-			exec, err = decoded.exec(sqlGrant{})
+			exec, err = decoded.exec(sqlGrant{params: newParamQuota(0)})
 		}
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.Unprocessable && code != fault.InvalidArgument && code != fault.SQLite {

@@ -31,6 +31,11 @@ type seenMembers struct {
 	misnomers []string
 }
 
+// hasMisnomer reports whether name has been recorded as a misnomer, in upper or lower case.
+func (m *seenMembers) hasMisnomer(name string) bool {
+	return slices.ContainsFunc(m.misnomers, func(seen string) bool { return strings.EqualFold(seen, name) })
+}
+
 // checkMisnomers rejects an object of shape s that has a misnomer instead of a field, because the value would be
 // lost. If the object has the proper field too, the other name is ordinary extra data.
 func (m *seenMembers) checkMisnomers(s *wire.Shape) error {

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/api/wire"
 )
 
 // TestLongMembers checks that a JSON field with very many elements takes memory in proportion to its
@@ -36,12 +38,85 @@ func TestLongMembers(t *testing.T) {
 		"set":             {"doc/c/update", `"filter":{"a":1},"set":` + object, "at most 1024"},
 		"params":          {"sql/query", `"sql":"SELECT ?","params":[` + fill("0,") + "0]", "at most 32766 parameters"},
 	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		got := f.post("/v1/"+c.path, "{"+c.members+"}")
-		runtime.ReadMemStats(&after)
-		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 30*size || !strings.Contains(got.body, c.want) {
+		var got answer
+		allocated := allocatedBy(func() { got = f.post("/v1/"+c.path, "{"+c.members+"}") })
+		if allocated > 30*size || !strings.Contains(got.body, c.want) {
 			t.Errorf("%s: allocated %d MiB, and answered %.200s", name, allocated>>20, got.body)
 		}
 	}
+}
+
+// TestBodiesDoNotMultiply sends bodies whose decoded form could be many times as large as their text. The test is not
+// parallel, because it measures the allocations of the process.
+func TestBodiesDoNotMultiply(t *testing.T) {
+	f := newOrdersFixture(t)
+	page, admin := customer(t, 7, nil), headers{"X-API-Key": signingKey}
+	const size = 1_000_000
+	var members strings.Builder
+	for i := 0; members.Len() < size; i++ {
+		fmt.Fprintf(&members, `"a%x":1,`, i)
+	}
+	names := members.String() + `"item":"pen"`
+	const sparse = `{"op":"sql.exec","sql":"SELECT ?32766","params":{"32766":1}}`
+	for name, c := range map[string]struct {
+		with             headers
+		path, body, want string
+	}{
+		"params of a call":   {page, "/v1/sql/exec", `{"sql":"CALL add","params":{` + names + `}}`, `"rows_affected":1`},
+		"params of a query":  {admin, "/v1/sql/query", `{"sql":"SELECT :item","params":{` + names + `}}`, `"pen"`},
+		"params of a script": {admin, "/v1/sql/exec", `{"script":true,"sql":"SELECT :item","params":{` + names + `}}`, `"pen"`},
+		"repeated name":      {page, "/v1/sql/query", `{"sql":"CALL mine","params":{` + names + `,"a0":1}}`, "appears twice"},
+		"document":           {admin, "/v1/doc/c", "{" + names + "}", "too large"},
+		"unknown to libSQL":  {admin, "/v2/pipeline", `{"requests":[],"x":{` + names + "}}", `"results":[]`},
+		"sequence": {
+			admin, "/v2/pipeline", `{"requests":[{"type":"sequence","sql":"` + strings.Repeat("A;", size/2) + `"}]}`,
+			"at most 65536 statements",
+		},
+		"shared value": {
+			admin, "/v1/sql/exec",
+			`{"script":true,"sql":"` + strings.Repeat("SELECT :a;", 40) + `","params":{"a":"` + strings.Repeat("x", size) + `"}}`,
+			"payload_too_large",
+		},
+		"forbidden SQL": {page, "/v1/tx", `{"operations":[` + strings.Repeat(sparse+",", 20) + sparse + "]}", "forbidden"},
+	} {
+		var got answer
+		allocated := allocatedBy(func() { got = f.do("POST", c.path, c.body, c.with) })
+		if allocated > 7*size || !strings.Contains(got.body, c.want) {
+			t.Errorf("%s: allocated %d MiB, and answered %.200s", name, allocated>>20, got.body)
+		}
+	}
+}
+
+func TestStatementsShareParamQuota(t *testing.T) {
+	const statement = `{"sql":"SELECT ?1000","params":{"1000":1}}`
+	for _, text := range []string{
+		`{"statements":[` + statement + "," + statement + `]}`,
+		`{"script":true,"sql":"SELECT ?1000; SELECT ?1000","params":{"1000":1}}`,
+	} {
+		var body execBody
+		if err := wire.DecodeObject([]byte(text), "the body", &body); err != nil {
+			t.Fatal(err)
+		}
+		for limit, fits := range map[int]bool{1999: false, 2000: true} {
+			if _, err := body.exec(sqlGrant{params: &paramQuota{limit: limit}}); (err == nil) != fits {
+				t.Errorf("%s with a limit of %d: %v", text, limit, err)
+			}
+		}
+	}
+}
+
+func TestEmptyStoredFilesAreDropped(t *testing.T) {
+	stored, err := decodeStoredFiles([]byte(`{"files":[{},null,{"id":"a"},{"id":"b","size":5}]}`))
+	if err != nil || len(stored) != 1 || stored[0].ID != "b" {
+		t.Errorf("got %+v, %v", stored, err)
+	}
+}
+
+// allocatedBy returns the number of bytes that the process allocates while run runs.
+func allocatedBy(run func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	run()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
 }

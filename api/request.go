@@ -183,8 +183,8 @@ func (r *request) decodeJSON(v any) error {
 	// Fast path: a single pass is enough if the body is valid, has no unknown fields, and has no nested
 	// objects whose field names must be checked.
 	if r.route.body.Inner == nil && jsontext.Value(text).Kind() == '{' &&
-		json.Unmarshal(text, v, json.RejectUnknownMembers(true)) == nil {
-		return nil
+		json.Unmarshal(text, v, json.RejectUnknownMembers(true), wire.SkipDuplicateCheck) == nil {
+		return wire.CheckNames(text)
 	}
 	body, err := r.names.checkBody(text)
 	if err != nil {

@@ -204,7 +204,11 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 	if err := in.decode(&body); err != nil {
 		return operation{}, err
 	}
-	statement, err := body.statement(sqlGrant{}) // The operation as a whole needs write access to SQL.
+	// Every token can send a transaction, so check its permission before the parameters take memory.
+	if err := in.bearer.checkWrite(access.SQL); err != nil {
+		return operation{}, err
+	}
+	statement, err := body.statement(sqlGrant{params: in.params})
 	return operation{
 		record:   &record.SQLExec{Statements: []record.SQLStatement{statement}},
 		resource: access.SQL,

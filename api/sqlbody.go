@@ -48,20 +48,6 @@ func (b *statementBody) statement(g sqlGrant) (record.SQLStatement, error) {
 	return g.statement(text, b.Params)
 }
 
-// bindParams returns the statement sql with its parameters, which are given by position or by name.
-func bindParams(sql []byte, params jsontext.Value) (s record.SQLStatement, err error) {
-	s.SQL = sql
-	if params.Kind() != '{' {
-		s.Params, err = decodeParams(params)
-		return s, err
-	}
-	named, err := decodeNamedParams(params)
-	if err == nil {
-		s.Params, err = node.NamedSQLParams(s.SQL, named)
-	}
-	return s, err
-}
-
 type queryBody struct {
 	statementBody
 	rowFormat
@@ -155,47 +141,5 @@ func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (x record.SQLE
 	if params.Kind() != '{' {
 		return x, wire.Unprocessable("a script takes its params by name: params must be an object")
 	}
-	named, err := decodeNamedParams(params)
-	for i := 0; i < len(x.Statements) && err == nil; i++ {
-		x.Statements[i].Params, err = node.NamedSQLParams(x.Statements[i].SQL, named)
-	}
-	return x, err
-}
-
-// maxParams is SQLite's limit on the parameters of a statement.
-const maxParams = 32766
-
-func decodeParams(array jsontext.Value) ([]record.SQLValue, error) {
-	if wire.IsNull(array) {
-		return nil, nil
-	}
-	if array.Kind() != '[' {
-		return nil, wire.Unprocessable("params must be an array, or an object of named parameters")
-	}
-	var params []record.SQLValue
-	for v := range wire.Elements(array) {
-		if len(params) == maxParams {
-			refused := fault.New(fault.SQLite, "a statement takes at most %d parameters", maxParams)
-			refused.SQLiteCode = "SQLITE_ERROR"
-			return nil, refused
-		}
-		p, err := wire.DecodeSQLParam(v)
-		if err != nil {
-			return nil, err
-		}
-		params = append(params, p)
-	}
-	return params, nil
-}
-
-func decodeNamedParams(object jsontext.Value) (map[string]record.SQLValue, error) {
-	named := map[string]record.SQLValue{}
-	for name, v := range wire.Members(object) {
-		p, err := wire.DecodeSQLParam(v)
-		if err != nil {
-			return nil, err
-		}
-		named[string(name)] = p
-	}
-	return named, nil
+	return x, bindScript(x.Statements, params, g.params)
 }

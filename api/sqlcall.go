@@ -14,24 +14,26 @@ import (
 // callPrefix precedes the name of a token's statement. No statement of SQLite begins with it.
 const callPrefix = "CALL "
 
-// sqlGrant says which SQL a request may contain. The zero value allows all SQL and resolves no calls.
+// sqlGrant says which SQL a request may contain. Without a token, it allows all SQL and resolves no calls.
 type sqlGrant struct {
 	// token is nil unless the sender has a token with statements.
 	token *access.Token
 	// callsOnly is true if the token lacks the route's permission, and was admitted only for its statements.
 	callsOnly bool
+	params    *paramQuota
 }
 
 // sqlGrant returns the SQL that the sender may run on the route of r.
 func (r *request) sqlGrant() sqlGrant {
-	token := r.bearer.token
-	switch {
+	g := sqlGrant{params: newParamQuota(r.body.w.budget.Size())}
+	switch token := r.bearer.token; {
 	case !token.HasStatements():
-		return sqlGrant{}
 	case r.route.writes():
-		return sqlGrant{token: token, callsOnly: !token.MayWrite(access.SQL)}
+		g.token, g.callsOnly = token, !token.MayWrite(access.SQL)
+	default:
+		g.token, g.callsOnly = token, !token.MayRead(access.SQL)
 	}
-	return sqlGrant{token: token, callsOnly: !token.MayRead(access.SQL)}
+	return g
 }
 
 // costFor returns the cost of rt for the bearer of a rate-limited token. SQL writes have a pool only if the bearer is
@@ -56,6 +58,14 @@ func (g sqlGrant) checkUnrestricted(what string) error {
 // statement authorizes the text of a statement and binds its parameters. If the text is a call, the result is the
 // token's statement.
 func (g sqlGrant) statement(text []byte, params jsontext.Value) (record.SQLStatement, error) {
+	s, err := g.bind(text, params)
+	if err != nil {
+		return s, err
+	}
+	return s, g.params.take(s.Params)
+}
+
+func (g sqlGrant) bind(text []byte, params jsontext.Value) (record.SQLStatement, error) {
 	if name, ok := bytes.CutPrefix(text, []byte(callPrefix)); ok && g.token != nil {
 		return g.call(string(name), params)
 	}
@@ -70,23 +80,18 @@ func (g sqlGrant) call(name string, params jsontext.Value) (record.SQLStatement,
 	if statement == nil {
 		return record.SQLStatement{}, fault.New(fault.Forbidden, "the token has no statement %q", wire.Clip(name))
 	}
-	sent, err := decodeCallParams(params)
-	if err != nil {
-		return record.SQLStatement{}, err
-	}
-	return statement.Bind(sent)
-}
-
-// decodeCallParams decodes the parameters of a call. It accepts an empty array, which clients send for no parameters.
-func decodeCallParams(params jsontext.Value) (named map[string]record.SQLValue, err error) {
 	if params.Kind() == '{' {
-		return decodeNamedParams(params)
+		return statement.Bind(params)
 	}
-	positional, err := decodeParams(params)
-	if len(positional) > 0 {
-		err = fault.New(fault.InvalidArgument, "CALL takes its params by name: params must be an object")
+	// Clients send an empty array for no parameters.
+	switch positional, err := decodeParams(params); {
+	case err != nil:
+		return record.SQLStatement{}, err
+	case len(positional) > 0:
+		return record.SQLStatement{}, fault.New(fault.InvalidArgument,
+			"CALL takes its params by name: params must be an object")
 	}
-	return nil, err
+	return statement.Bind(nil)
 }
 
 // chargeCalls applies the limits of request bodies to the statements that have replaced calls, as if the bearer had
@@ -95,13 +100,7 @@ func (r *request) chargeCalls(statements []record.SQLStatement) error {
 	if !r.bearer.token.HasStatements() {
 		return nil
 	}
-	size := 0
-	for _, s := range statements {
-		size += len(s.SQL)
-		for _, param := range s.Params {
-			size += len(param.Bytes)
-		}
-	}
+	size := statementBytes(statements)
 	if size <= len(r.body.buf) {
 		return nil
 	}

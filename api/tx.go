@@ -42,9 +42,10 @@ func (op *operation) authorize(r *request) error {
 type txInput struct {
 	object  jsontext.Value
 	bearer  bearer
-	vectors *vectors  // the decoder for the vectors in the request body
-	rows    rowFormat // the transaction's default format for SQL rows
-	points  int       // the number of points in the earlier vector.upsert_batch operations
+	vectors *vectors    // the decoder for the vectors in the request body
+	params  *paramQuota // the quota that all SQL operations share
+	rows    rowFormat   // the transaction's default format for SQL rows
+	points  int         // the number of points in the earlier vector.upsert_batch operations
 }
 
 // decode decodes the operation into the struct that out points to.
@@ -58,7 +59,7 @@ type txCollection struct {
 
 // decodeStrict is like decode, but rejects unknown fields. The struct must therefore have a field for "op".
 func (in txInput) decodeStrict(out any) error {
-	err := json.Unmarshal(in.object, out, json.RejectUnknownMembers(true))
+	err := json.Unmarshal(in.object, out, json.RejectUnknownMembers(true), wire.SkipDuplicateCheck)
 	if semantic, ok := errors.AsType[*json.SemanticError](err); ok && errors.Is(err, json.ErrUnknownName) {
 		known := wire.ShapeOfType(reflect.TypeOf(out).Elem()).Members
 		return errUnknown("member", semantic.JSONPointer.LastToken(), known)
@@ -112,7 +113,9 @@ type txBody struct {
 
 // decodeTx decodes the body of a transaction. If an operation is invalid, decodeTx returns its error
 // together with the operations that precede it.
-func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vectors) ([]operation, error) {
+func (t operationTable) decodeTx(
+	v jsontext.Value, sender bearer, vectors *vectors, params *paramQuota,
+) ([]operation, error) {
 	var body txBody
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, err
@@ -128,7 +131,7 @@ func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vecto
 		if !ok {
 			return operation{}, wire.Unprocessable("there is no operation %q", wire.Clip(name))
 		}
-		in := txInput{object: v, bearer: sender, vectors: vectors, rows: body.rowFormat, points: points}
+		in := txInput{object: v, bearer: sender, vectors: vectors, params: params, rows: body.rowFormat, points: points}
 		decoded, err := op.decode(in)
 		if batch, ok := decoded.record.(*record.VectorPutAll); ok {
 			points += len(batch.Items)
@@ -154,7 +157,7 @@ func (h *txHandler) transact(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors)
+	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors, newParamQuota(w.budget.Size()))
 	records := make([]node.Operation, 0, len(operations))
 	for i, op := range operations {
 		if err := op.authorize(r); err != nil {

@@ -74,6 +74,9 @@ func (c *nameChecker) checkBody(body []byte) (jsontext.Value, error) {
 	before := c.ignored
 	err := c.checkText(body, c.route.body)
 	if err == nil {
+		err = wire.CheckNames(body)
+	}
+	if err == nil {
 		return bytes.Trim(body, wire.Space), nil
 	}
 	if _, invalid := wire.Parse(body); invalid != nil { // A syntax error takes precedence over an unknown field.
@@ -155,7 +158,7 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape, seen *seenMemb
 	if err != nil {
 		return err
 	}
-	if c.strict && !wire.IsNull(value) && meantBy(unknown) != nil {
+	if c.strict && !wire.IsNull(value) && meantBy(unknown) != nil && !seen.hasMisnomer(unknown) {
 		seen.misnomers = append(seen.misnomers, unknown)
 	}
 	return c.unknownMember(unknown, value, s)

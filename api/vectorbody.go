@@ -211,7 +211,7 @@ func (x *extractor) name() ([]byte, bool) {
 func (x *extractor) vector() bool {
 	x.i = wire.SkipSpace(x.body, x.i)
 	values, n := wire.AppendFloats(x.values, x.body[x.i:], x.maxDim)
-	if n == 0 {
+	if n == 0 || len(x.ends) == record.MaxBatch {
 		return false
 	}
 	x.values = values

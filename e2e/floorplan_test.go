@@ -32,7 +32,7 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "fsm/event", "internal/ports", "node"},
 	"api/client/sqldriver":  {"api/client", "internal/sqltext"},
 	"api/coding":            {"api/wire", "internal/fault"},
-	"api/hrana":             {"fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "node"},
+	"api/hrana":             {"api/wire", "fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "node"},
 	"api/httpd":             {"internal/fault", "internal/resources"},
 	"api/metrics":           {"fsm/vector", "node"},
 	"api/wire":              {"fsm/filter", "fsm/record", "internal/fault"},

@@ -14,11 +14,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // MaxStatements is the maximum number of statements in a request. It does not apply to
 // scripts.
 const MaxStatements = 1024
+
+// MaxWriteBytes limits the size of a write in the log.
+const MaxWriteBytes = replication.MaxRecordBytes
 
 // SQL is the relational model.
 type SQL struct{ n *Node }
@@ -220,12 +224,6 @@ func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []st
 		return res.Types
 	}
 	return s.store().Types(ctx, sql)
-}
-
-// NamedSQLParams converts values, which is keyed by parameter name, to the list of positional parameters of the
-// statement sql.
-func NamedSQLParams(sql []byte, values map[string]record.SQLValue) ([]record.SQLValue, error) {
-	return syntax.NamedParams(string(sql), values)
 }
 
 // Running returns the number of queries that are running on this node.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -85,8 +84,12 @@ func FuzzSQLClaim(f *testing.F) {
 			return
 		}
 		marker := text + " is too short to contain this value"
+		sent, err := json.Marshal(map[string]string{name: marker})
+		if err != nil {
+			return
+		}
 		for _, s := range statements {
-			bound, err := s.Bind(map[string]record.SQLValue{name: {Type: record.SQLText, Bytes: []byte(marker)}})
+			bound, err := s.Bind(sent)
 			if err != nil {
 				continue
 			}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -17,6 +19,8 @@ type Statement struct {
 	sql  []byte
 	// params lists the parameters by position. Each name includes its prefix of one byte, such as a colon.
 	params []string
+	// keys tells which of the values in a request the statement uses.
+	keys syntax.ParamKeys
 	// signed holds the values that the token sets.
 	signed map[string]record.SQLValue
 	// unusable, if not nil, says why no request can bind the parameters. The token's other statements still work.
@@ -30,8 +34,11 @@ func (t *Token) HasStatements() bool { return t != nil && len(t.statements) > 0 
 func (t *Token) Statement(name string) *Statement { return t.statements[name] }
 
 func newStatement(name string, sql []byte, signed map[string]record.SQLValue) *Statement {
-	s := &Statement{name: name, sql: sql, signed: signed}
+	s := &Statement{name: name, sql: sql, signed: signed, keys: syntax.ParamKeys{}}
 	s.params, s.unusable = bindableParams(string(sql), signed)
+	if s.unusable == nil {
+		s.unusable = s.keys.Add(string(sql))
+	}
 	return s
 }
 
@@ -56,18 +63,22 @@ func bindableParams(sql string, signed map[string]record.SQLValue) ([]string, er
 	return params, nil
 }
 
-// Bind returns the statement with the values of its parameters, given the values that the bearer has sent. It ignores
-// values that the statement does not use. The caller must not modify the bytes of the text or of the values.
-func (s *Statement) Bind(sent map[string]record.SQLValue) (record.SQLStatement, error) {
+// Bind returns the statement with the values of its parameters, given the JSON object that the bearer has sent, or nil.
+// It ignores values that the statement does not use. The caller must not modify the bytes of the text or of the values.
+func (s *Statement) Bind(object jsontext.Value) (record.SQLStatement, error) {
 	if s.unusable != nil {
 		return record.SQLStatement{}, fault.New(fault.InvalidArgument, "the statement %s %v", s.name, s.unusable)
 	}
-	for name := range sent {
+	for name := range wire.Members(object) {
 		if !isBearerParam(name) {
 			return record.SQLStatement{}, fault.New(fault.InvalidArgument,
 				"the name %q in params must begin with an ASCII letter: only the token sets parameters that begin with _",
 				wire.Clip(name))
 		}
+	}
+	sent, err := wire.DecodeNamedSQLParams(object, s.keys.Has)
+	if err != nil {
+		return record.SQLStatement{}, err
 	}
 	bound := record.SQLStatement{SQL: s.sql}
 	for _, param := range s.params {
@@ -89,6 +100,6 @@ func (s *Statement) Bind(sent map[string]record.SQLValue) (record.SQLStatement, 
 func isSignedParam(name string) bool { return strings.HasPrefix(name, "_") }
 
 // isBearerParam reports whether a request may set the named parameter.
-func isBearerParam(name string) bool {
-	return name != "" && ('a' <= name[0] && name[0] <= 'z' || 'A' <= name[0] && name[0] <= 'Z')
+func isBearerParam[T string | []byte](name T) bool {
+	return len(name) > 0 && ('a' <= name[0] && name[0] <= 'z' || 'A' <= name[0] && name[0] <= 'Z')
 }

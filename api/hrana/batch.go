@@ -59,12 +59,12 @@ func (s *stream) sequence(ctx context.Context, t text) error {
 	if err != nil {
 		return err
 	}
+	if syntax.Count(script) > maxElements {
+		return refuse("a sequence may have at most %d statements", maxElements)
+	}
 	statements, err := syntax.Split(script)
 	if err != nil {
 		return err
-	}
-	if len(statements) > maxElements {
-		return refuse("a sequence may have at most %d statements", maxElements)
 	}
 	b := &batchRun{s: s, steps: make([]step, len(statements))}
 	for i := range statements {

@@ -22,6 +22,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -123,7 +124,10 @@ func (s *stream) responseBuffer() ([]byte, error) {
 func parse(body []byte, v checker) error {
 	// JavaScript strings may contain lone surrogates. Replace them with U+FFFD, as JavaScript's SQLite
 	// drivers do.
-	err := json.Unmarshal(body, v, jsontext.AllowInvalidUTF8(utf8.Valid(body)))
+	err := json.Unmarshal(body, v, jsontext.AllowInvalidUTF8(utf8.Valid(body)), wire.SkipDuplicateCheck)
+	if err == nil {
+		err = wire.CheckNames(body)
+	}
 	if err == nil {
 		err = v.check()
 	}

@@ -27,14 +27,30 @@ type list[T any] []T
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (l *list[T]) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	if dec.PeekKind() == '[' {
+		*l = list[T]{}
+	}
+	return decodeElements(dec, func(element *T) { *l = append(*l, *element) })
+}
+
+// args is like a list of values, but keeps only their decoded form, which is half as large.
+type args []record.SQLValue
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (a *args) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	return decodeElements(dec, func(v *value) { *a = append(*a, v.decoded) })
+}
+
+// decodeElements reads an array or null, and passes each element to add after validating it.
+func decodeElements[T any](dec *jsontext.Decoder, add func(*T)) error {
 	switch start, err := dec.ReadToken(); {
 	case err != nil || start.Kind() == 'n':
 		return err
 	case start.Kind() != '[':
 		return errors.New("an array is expected")
 	}
-	for *l = (list[T]{}); dec.PeekKind() != ']'; {
-		if len(*l) == maxElements {
+	for n := 0; dec.PeekKind() != ']'; n++ {
+		if n == maxElements {
 			return fmt.Errorf("an array may have at most %d elements", maxElements)
 		}
 		element := new(T)
@@ -44,7 +60,7 @@ func (l *list[T]) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 		if err := any(element).(checker).check(); err != nil {
 			return &json.SemanticError{JSONPointer: dec.StackPointer(), Err: err}
 		}
-		*l = append(*l, *element)
+		add(element)
 	}
 	_, err := dec.ReadToken()
 	return err
@@ -111,7 +127,7 @@ func (t *text) check() error {
 
 type stmt struct {
 	text
-	Args      list[value]    `json:"args"`
+	Args      args           `json:"args"`
 	NamedArgs list[namedArg] `json:"named_args"`
 	WantRows  *bool          `json:"want_rows"`
 }
@@ -130,9 +146,7 @@ func (s *stmt) wantsRows() bool { return s.WantRows == nil || *s.WantRows }
 // use are ignored.
 func (s *stmt) bind(sql string) (record.SQLStatement, error) {
 	bound := record.SQLStatement{SQL: []byte(sql), Params: make([]record.SQLValue, len(s.Args))}
-	for i := range s.Args {
-		bound.Params[i] = s.Args[i].decoded
-	}
+	copy(bound.Params, s.Args)
 	if len(s.NamedArgs) == 0 {
 		return bound, nil
 	}

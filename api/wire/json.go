@@ -5,6 +5,7 @@
 // jsontext.Value assume that the value is valid and has no surrounding white space.
 //
 //	json.go       syntax, encodings, and walking a value
+//	duplicate.go  the check for duplicate names
 //	member.go     the types of members in request bodies
 //	shape.go      which members a body may have
 //	sqlparam.go   the values of SQL parameters
@@ -16,7 +17,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -35,11 +35,12 @@ const (
 )
 
 var (
-	// skipDuplicateCheck turns off the check for duplicate names, for JSON that has already been validated.
-	skipDuplicateCheck = jsontext.AllowDuplicateNames(true)
+	// SkipDuplicateCheck turns off the library's check for duplicate names. Every decoder of a body needs it, because
+	// that check takes too much memory. CheckNames replaces it.
+	SkipDuplicateCheck = jsontext.AllowDuplicateNames(true)
 	// EncodeOptions leave stored values as they were sent, and sort the keys of maps.
 	EncodeOptions = json.JoinOptions(
-		jsontext.PreserveRawStrings(true), jsontext.AllowInvalidUTF8(true), skipDuplicateCheck,
+		jsontext.PreserveRawStrings(true), jsontext.AllowInvalidUTF8(true), SkipDuplicateCheck,
 		json.Deterministic(true),
 	)
 )
@@ -53,11 +54,11 @@ type Decoder struct {
 
 var decoders = sync.Pool{New: func() any { return new(Decoder) }}
 
-// NewDecoder returns a Decoder that must be released.
-func NewDecoder(text []byte, opts ...jsontext.Options) *Decoder {
+// NewDecoder returns a Decoder that must be released. It accepts duplicate names.
+func NewDecoder(text []byte) *Decoder {
 	d := decoders.Get().(*Decoder)
 	d.text, d.src = text, *bytes.NewBuffer(text)
-	d.Reset(&d.src, opts...)
+	d.Reset(&d.src, SkipDuplicateCheck)
 	return d
 }
 
@@ -85,12 +86,7 @@ func (d *Decoder) CheckEOF() error {
 func Parse(body []byte) (jsontext.Value, error) {
 	v, err := singleValue(body)
 	if err == nil {
-		return v, nil
-	}
-	if errors.Is(err, jsontext.ErrDuplicateName) {
-		if _, syntax := singleValue(body, skipDuplicateCheck); syntax == nil {
-			return nil, Unprocessable("a name appears twice in one object: %s", describeSyntax(err))
-		}
+		return v, CheckNames(v)
 	}
 	if strings.Contains(err.Error(), "exceeded max depth") { // jsontext's own limit is far above MaxDepth.
 		return nil, Unprocessable("the body is nested too deep, at most %d is allowed", MaxDepth)
@@ -101,8 +97,8 @@ func Parse(body []byte) (jsontext.Value, error) {
 	return nil, fault.New(fault.InvalidArgument, "body is not valid JSON: %s", describeSyntax(err))
 }
 
-func singleValue(text []byte, opts ...jsontext.Options) (jsontext.Value, error) {
-	d := NewDecoder(text, opts...)
+func singleValue(text []byte) (jsontext.Value, error) {
+	d := NewDecoder(text)
 	defer d.Release()
 	v, err := d.next()
 	if err != nil {
@@ -115,9 +111,6 @@ func singleValue(text []byte, opts ...jsontext.Options) (jsontext.Value, error) 
 func describeSyntax(err error) string {
 	if errors.Is(err, io.EOF) {
 		return "it is empty"
-	}
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && errors.Is(err, jsontext.ErrDuplicateName) {
-		return Clip(strconv.Quote(syntax.JSONPointer.LastToken()))
 	}
 	return Clip(strings.TrimPrefix(err.Error(), "jsontext: "))
 }
@@ -178,7 +171,7 @@ func DecodeObject(v jsontext.Value, what string, out any) error {
 	if err := CheckObject(v, what); err != nil {
 		return err
 	}
-	return TranslateError(json.Unmarshal(v, out, skipDuplicateCheck))
+	return TranslateError(json.Unmarshal(v, out, SkipDuplicateCheck))
 }
 
 // TranslateError converts an error from json.Unmarshal to an API error that names the invalid field.
@@ -220,7 +213,7 @@ func Lookup(object jsontext.Value, name string) jsontext.Value {
 // alternately.
 func Elements(array jsontext.Value) iter.Seq[jsontext.Value] {
 	return func(yield func(jsontext.Value) bool) {
-		d := NewDecoder(array, skipDuplicateCheck)
+		d := NewDecoder(array)
 		defer d.Release()
 		if _, err := d.ReadToken(); err != nil {
 			return
@@ -300,7 +293,7 @@ func ExcessiveDepth(v jsontext.Value) (depth int, excessive bool) {
 	if bytes.Count(v, []byte("{"))+bytes.Count(v, []byte("[")) <= MaxDepth {
 		return 0, false
 	}
-	d := NewDecoder(v, skipDuplicateCheck)
+	d := NewDecoder(v)
 	defer d.Release()
 	for {
 		if _, err := d.ReadToken(); err != nil { // v is valid, so the only possible error is io.EOF.

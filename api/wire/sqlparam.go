@@ -35,6 +35,22 @@ func DecodeSQLParam(v jsontext.Value) (record.SQLValue, error) {
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
 }
 
+// DecodeNamedSQLParams decodes an object of named SQL parameters. It checks all values, but returns only the values
+// whose names are used, so that other names take no memory.
+func DecodeNamedSQLParams(object jsontext.Value, used func(name []byte) bool) (map[string]record.SQLValue, error) {
+	named := map[string]record.SQLValue{}
+	for name, v := range Members(object) {
+		p, err := DecodeSQLParam(v)
+		if err != nil {
+			return nil, err
+		}
+		if used(name) {
+			named[string(name)] = p
+		}
+	}
+	return named, nil
+}
+
 var errParamType = fault.New(fault.InvalidArgument,
 	`unsupported parameter type (only null, bool, number, string and {"blob": base64})`)
 

@@ -222,7 +222,7 @@ func classifyPragma(sql string) Class {
 func ParamNames(sql string) (names []string) {
 	seen := map[string]bool{}
 	l := lexer{text: sql}
-	for kind, name := l.next(); kind != tokenEnd && len(names) <= maxParams; kind, name = l.next() {
+	for kind, name := l.next(); kind != tokenEnd && len(names) <= MaxParams; kind, name = l.next() {
 		switch {
 		case kind != tokenParam || seen[name]:
 		case name == "?":
@@ -232,7 +232,7 @@ func ParamNames(sql string) (names []string) {
 			seen[name] = true
 		default:
 			// SQLite rejects numbers outside this range.
-			if n, err := strconv.Atoi(name[1:]); err == nil && n >= 1 && n <= maxParams {
+			if n, err := strconv.Atoi(name[1:]); err == nil && n >= 1 && n <= MaxParams {
 				names = append(names, make([]string, max(n-len(names), 0))...)
 				if names[n-1] == "" {
 					names[n-1] = name

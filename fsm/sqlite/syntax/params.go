@@ -8,8 +8,41 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// maxParams is the highest parameter number.
-const maxParams = 32766
+// MaxParams is the highest parameter number.
+const MaxParams = 32766
+
+// TooManyParams returns the error for a statement with more than MaxParams parameters.
+func TooManyParams() error {
+	refused := fault.New(fault.SQLite, "a statement takes at most %d parameters", MaxParams)
+	refused.SQLiteCode = "SQLITE_ERROR"
+	return refused
+}
+
+// ParamKeys is the set of keys under which NamedParams looks up the parameters of some statements.
+type ParamKeys map[string]struct{}
+
+// Add adds the keys for the statement sql. It fails if they are too many for a statement.
+func (k ParamKeys) Add(sql string) error {
+	// Each parameter can have a name and a number, and each of those has two keys.
+	limit := len(k) + 4*MaxParams
+	l := lexer{text: sql}
+	for kind, name := l.next(); kind != tokenEnd; kind, name = l.next() {
+		if kind == tokenParam {
+			k[name] = struct{}{}
+			k[name[1:]] = struct{}{}
+		}
+		if len(k) > limit {
+			return TooManyParams()
+		}
+	}
+	return nil
+}
+
+// Has reports whether the set contains key.
+func (k ParamKeys) Has(key []byte) bool {
+	_, ok := k[string(key)]
+	return ok
+}
 
 // NamedParams converts named parameter values to positional parameters for sql. In values, the key "a"
 // matches :a, @a and $a, and the key "1" matches ?1. Unused values are ignored, because they may belong to
@@ -40,15 +73,13 @@ func NamedParams(sql string, values map[string]record.SQLValue) ([]record.SQLVal
 		at := len(params) + 1
 		if strings.HasPrefix(name, "?") {
 			n, err := strconv.Atoi(name[1:])
-			if err != nil || n < 1 || n > maxParams {
+			if err != nil || n < 1 || n > MaxParams {
 				return nil, fault.New(fault.InvalidArgument, "%s: a parameter's number is from 1 to %d",
-					name, maxParams)
+					name, MaxParams)
 			}
 			at = n
 		}
-		for len(params) < at {
-			params = append(params, record.SQLValue{})
-		}
+		params = append(params, make([]record.SQLValue, max(at-len(params), 0))...)
 		params[at-1] = value
 	}
 }

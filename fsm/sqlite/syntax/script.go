@@ -13,20 +13,36 @@ var errLongScript = refuse("the script has more than %d statements", record.MaxS
 // Split splits a script into its statements, without semicolons and surrounding space. The semicolons
 // within a CREATE TRIGGER do not split it; that statement ends with "; END".
 func Split(script string) ([]record.SQLStatement, error) {
-	var all []record.SQLStatement
+	n := Count(script)
+	if n > record.MaxScript {
+		return nil, errLongScript
+	}
+	all := make([]record.SQLStatement, 0, n)
 	l := lexer{text: script}
 	for {
 		s, kind := l.statement()
 		if s != "" {
 			all = append(all, record.SQLStatement{SQL: []byte(s)})
 		}
-		switch {
-		case kind == tokenUnterminated:
+		switch kind {
+		case tokenUnterminated:
 			return nil, RefuseStatement(len(all)-1, []byte(s), "the script ends inside a quoted text")
-		case len(all) > record.MaxScript:
-			return nil, errLongScript
-		case kind == tokenEnd:
+		case tokenEnd:
 			return all, nil
+		}
+	}
+}
+
+// Count returns the number of statements in a script, without allocating memory for them.
+func Count(script string) (n int) {
+	l := lexer{text: script}
+	for {
+		s, kind := l.statement()
+		if s != "" {
+			n++
+		}
+		if kind == tokenEnd || kind == tokenUnterminated {
+			return n
 		}
 	}
 }
