@@ -12,6 +12,11 @@ import (
 // rest of the file into memory. It equals the nodes' default limit for a request.
 const maxQuoted = 16 << 20
 
+// maxCells limits the cells that a record holds, because a cell takes far more memory than its delimiter.
+const maxCells = 100_000
+
+var errTooWide = fmt.Errorf("has more than %d cells", maxCells)
+
 const quotesHint = "--quotes none reads quotes as ordinary characters"
 
 // dialect describes the syntax of a CSV file: its delimiter, and whether it uses quoting.
@@ -37,10 +42,26 @@ func (c cell) text() string {
 
 // record is one row of a CSV file. It spans several lines if a quoted cell contains line breaks.
 type record struct {
-	line  int
-	cells []cell
-	err   error // a syntax error that does not affect later records
+	line    int
+	cells   []cell
+	surplus int   // the number of cells beyond maxCells
+	err     error // a syntax error that does not affect later records
 }
+
+// add appends a cell. Cells beyond maxCells are only counted, and must be empty.
+func (r *record) add(c cell) {
+	if len(r.cells) < maxCells {
+		r.cells = append(r.cells, c)
+		return
+	}
+	r.surplus++
+	if c.text() != "" {
+		r.err = errTooWide
+	}
+}
+
+// count returns the number of cells that the record has in the file.
+func (r record) count() int { return len(r.cells) + r.surplus }
 
 // filled returns the number of cells that are not empty.
 func (r record) filled() (n int) {
@@ -72,7 +93,7 @@ func (r record) text(i int) string {
 // blank reports whether r is a blank line. A data row whose values are all empty does not count as blank.
 // Python and this package's Export mark such a data row by quoting only its first cell.
 func (r record) blank() bool {
-	return r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
+	return r.err == nil && r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
 }
 
 // recordReader reads RFC 4180 with any delimiter. Unlike encoding/csv, it reports which
@@ -125,7 +146,7 @@ func (r *recordReader) read() (record, error) {
 			c.padded = len(strings.Trim(c.raw, " \t")) < len(c.raw)
 			r.quotes.bare = r.quotes.bare || strings.Contains(c.raw, `"`)
 		}
-		rec.cells = append(rec.cells, c)
+		rec.add(c)
 	}
 	r.cells = rec.cells
 	return rec, nil

@@ -187,6 +187,23 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
+func TestEncodingsOfDatabases(t *testing.T) {
+	t.Parallel()
+	for name := range databaseEncodings {
+		if _, err := findEncoding(name); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, tt := range []struct{ name, cell, want string }{
+		{"WIN1252", "\x80", "€"}, {"LATIN9", "\xa4", "€"}, {"EUC_JP", "\xc7\xad", "猫"}, {"utf8mb4", "ñ", "ñ"},
+	} {
+		got, _, err := readAll(t, "a.csv", "id\n"+tt.cell, Import{Encoding: tt.name})
+		if err != nil || got != `{"id":"`+tt.want+"\"}\n" {
+			t.Errorf("%s: %s, %v", tt.name, got, err)
+		}
+	}
+}
+
 // TestColumnTypes checks that an import infers one type for a whole CSV column. Codes such as 01234 must
 // stay text, and so must a number in a column that otherwise holds text.
 func TestColumnTypes(t *testing.T) {

@@ -130,6 +130,9 @@ func skipTitle(in *recordReader, width int) (record, error) {
 		} else if err != nil {
 			return record{}, err
 		}
+		if errors.Is(r.err, errTooWide) {
+			return record{}, fmt.Errorf("line %d: %w", r.line, r.err)
+		}
 		r.cells = slices.Clone(r.cells)
 		switch filled := r.filled(); {
 		case filled == 0:

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/htmlindex"
 	unicodetext "golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 	"golang.org/x/text/transform"
@@ -164,14 +163,8 @@ var errNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encodin
 // Unicode may be read as Windows-1252, which is reported to notes.
 func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 	if name != "" {
-		if s.charset, err = htmlindex.Get(name); err != nil {
-			return &OptionError{"--encoding",
-				fmt.Sprintf("%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)}
-		}
-		if s.charset == unicodetext.UTF8 {
-			s.charset = nil
-		}
-		return nil
+		s.charset, err = findEncoding(name)
+		return err
 	}
 	r := bufio.NewReaderSize(s.bytes(), headBytes)
 	start, err := r.Peek(4)

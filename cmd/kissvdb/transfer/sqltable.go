@@ -159,8 +159,17 @@ func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
+// maxColumns is SQLite's limit for the columns of a table.
+const maxColumns = 2000
+
+var errTooManyColumns = fmt.Errorf("an SQL table cannot have more than %d columns: import the file into doc/NAME",
+	maxColumns)
+
 // checkColumnNames returns an error unless names are valid for the columns of one table.
 func checkColumnNames(names []string) error {
+	if len(names) > maxColumns {
+		return errTooManyColumns
+	}
 	seen := make(map[string]string, len(names))
 	for _, name := range names {
 		if strings.Contains(name, "\x00") {
@@ -177,7 +186,8 @@ func checkColumnNames(names []string) error {
 // prepare ensures that the table has every column that the rows in batch use. It adds columns only to a
 // table that this import creates.
 func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) error {
-	var last []string
+	fixed := len(t.columns) > 0 && !t.created
+	var last, added []string
 	for i := range batch {
 		r := &batch[i]
 		names := r.columns
@@ -196,31 +206,39 @@ func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) e
 			if _, ok := t.columns[foldName(name)]; ok {
 				continue
 			}
-			if len(t.columns) > 0 && !t.created {
+			if fixed {
 				return fmt.Errorf("line %d: the table %s has no column %s", r.line, t.name, name)
 			}
-			if err := t.addColumn(ctx, c, name); err != nil {
-				return fmt.Errorf("line %d: column %s: %w", r.line, name, err)
+			if len(t.columns) == maxColumns {
+				return fmt.Errorf("line %d: %w", r.line, errTooManyColumns)
 			}
+			t.columns[foldName(name)] = sqlColumn{}
+			added = append(added, name)
 		}
 		last = names
 	}
-	return nil
+	return t.addColumns(ctx, withMaxTimeout(c), added)
 }
 
-// addColumn adds the named column to the table. The first call creates the table.
-func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string) error {
+// addColumns adds the named columns to the table, or creates the table with these columns.
+func (t *sqlTable) addColumns(ctx context.Context, c *client.Client, names []string) error {
 	table := sqlite3.QuoteIdentifier(t.name)
-	column := strings.TrimSpace(sqlite3.QuoteIdentifier(name) + " " + t.newTypes[name])
-	sql := "ALTER TABLE " + table + " ADD COLUMN " + column
-	if !t.created {
-		sql = "CREATE TABLE " + table + " (" + column + ")"
-		fmt.Fprintf(t.notes, "There is no table %s yet: it is created.\n", t.name)
+	var columns []string
+	for _, name := range names {
+		columns = append(columns, strings.TrimSpace(sqlite3.QuoteIdentifier(name)+" "+t.newTypes[name]))
 	}
-	_, err := withMaxTimeout(c).Exec(ctx, sql)
-	t.created = t.created || err == nil
-	t.columns[foldName(name)] = sqlColumn{}
-	return err
+	if !t.created && len(columns) > 0 {
+		fmt.Fprintf(t.notes, "There is no table %s yet: it is created.\n", t.name)
+		_, err := c.Exec(ctx, "CREATE TABLE "+table+" ("+strings.Join(columns, ", ")+")")
+		t.created = err == nil
+		return err
+	}
+	for i, column := range columns {
+		if _, err := c.Exec(ctx, "ALTER TABLE "+table+" ADD COLUMN "+column); err != nil {
+			return fmt.Errorf("column %s: %w", names[i], err)
+		}
+	}
+	return nil
 }
 
 func (t *sqlTable) write(b *batch, r row) error {

@@ -274,7 +274,7 @@ func (t *table) next() (row, error) {
 	if err != nil || rec.err != nil {
 		return row{line: rec.line, err: rec.err}, err
 	}
-	r := row{line: rec.line, members: make([]member, 0, len(rec.cells)), columns: t.used}
+	r := row{line: rec.line, members: make([]member, 0, rec.filled()), columns: t.used}
 	for i, c := range rec.cells {
 		if i >= len(t.names) {
 			if c.text() != "" {
@@ -300,7 +300,7 @@ func (t *table) next() (row, error) {
 }
 
 func (t *table) widthError(r record) error {
-	return fmt.Errorf("has %s, the header has %d", results.Count(len(r.cells), "cell"), len(t.names))
+	return fmt.Errorf("has %s, the header has %d", results.Count(r.count(), "cell"), len(t.names))
 }
 
 // content returns the text to import for cell c. The first time that it trims whitespace from a text cell,

@@ -7,7 +7,7 @@
 //	merge.go, mergetable.go            copying tables into a database where they may already exist
 //	mergeschema.go, rename.go          schema changes; restoring a table under another name
 //	comparetable.go                    comparing rows and their parent rows with the cluster
-//	source.go, unpack.go               input files: encodings, compression, signatures
+//	source.go, unpack.go, encoding.go  input files: encodings, compression, signatures
 //	row.go, id.go                      rows and their ids
 //	csv.go, header.go, table.go        reading CSV and TSV: records, column names, rows
 //	postgres.go                        reading and recognizing PostgreSQL's CSV
