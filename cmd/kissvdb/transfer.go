@@ -59,7 +59,7 @@ type importCommand struct {
 	File Path   `arg:"" help:"File to read, or - for standard input. It may be compressed with gzip, zstd or bzip2."`
 
 	Format       string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql. Without it, the name of the file tells, and the standard input has jsonl or a dump."`
-	Dialect      string `placeholder:"NAME" help:"postgres reads the CSV of PostgreSQL's COPY exactly, with its NULLs, empty text, booleans and bytes."`
+	Dialect      string `placeholder:"NAME" help:"postgres reads the CSV of PostgreSQL's COPY exactly, with its NULLs, empty text, booleans and bytes. mysql does the same for SELECT ... INTO OUTFILE and COPY's text format, which have no header."`
 	SkipLines    int64  `placeholder:"N" min:"0" max:"1000000000" help:"Ignore the first N lines of a csv or tsv file."`
 	IDColumn     string `name:"id-column" placeholder:"NAME" help:"Column or member with the ids. In a table also its number, from 1."`
 	NewIDs       bool   `name:"new-ids" help:"Give each row a new id."`
@@ -68,7 +68,7 @@ type importCommand struct {
 	ExtendedJSON bool   `name:"extended-json" help:"Convert the values of mongoexport to plain ones, also if the ids are strings."`
 	Null         string `placeholder:"TEXT" help:"Cell of a table that stands for null."`
 	Columns      string `placeholder:"NAME,..." help:"Names of the columns of a table that has no header."`
-	Types        string `placeholder:"NAME=KIND,..." help:"Kinds of columns in a table: text, number or json. A kind without a name is for all columns."`
+	Types        string `placeholder:"NAME=KIND,..." help:"Kinds of columns in a table: text, number, boolean or json. A kind without a name is for all columns."`
 	Decimal      string `placeholder:"CHARACTER" help:"Decimal separator of the numbers in a table: . or ,"`
 	Delimiter    string `placeholder:"CHARACTER" help:"What separates the cells of a table: a character or tab."`
 	Quotes       string `placeholder:"MODE" help:"What double quotes mean in a table: csv (they enclose cells) or none (they are ordinary characters)."`

@@ -254,6 +254,8 @@ func (c *column) sqlType(how conversion) string {
 	switch s := &c.notations[how.notation]; {
 	case how.columnType == typeText:
 		return "TEXT"
+	case how.columnType == typeBoolean:
+		return "BOOLEAN"
 	case s.numbers == 0 || s.numbers < c.cells || s.long.found():
 		return ""
 	case s.integers == s.numbers:

@@ -19,10 +19,11 @@ var errTooWide = fmt.Errorf("has more than %d cells", maxCells)
 
 const quotesHint = "--quotes none reads quotes as ordinary characters"
 
-// dialect describes the syntax of a CSV file: its delimiter, and whether it uses quoting.
+// dialect describes the syntax of a CSV file: its delimiter, and whether it uses quoting or escapes.
 type dialect struct {
 	delimiter string
 	noQuotes  bool // quotes are ordinary characters
+	escapes   bool // backslash escapes take the place of quoting
 }
 
 // cell is a field of a record.
@@ -119,6 +120,9 @@ type quoteUsage struct {
 
 // read returns the next record, which is valid until the next call, or io.EOF.
 func (r *recordReader) read() (record, error) {
+	if r.escapes {
+		return r.readEscaped()
+	}
 	rest, err := r.nextLine()
 	if err != nil {
 		return record{}, err

@@ -274,7 +274,8 @@ func FuzzText(f *testing.F) {
 		}
 		got, _, _ := readAll(t, name, string(text), Import{NewIDs: true})
 		exact, _, _ := readAll(t, name, string(text), Import{NewIDs: true, Dialect: dialectPostgres})
-		got += exact
+		escaped, _, _ := readAll(t, name, string(text), Import{NewIDs: true, Dialect: dialectMySQL, Columns: "a,b"})
+		got += exact + escaped
 		for d := jsontext.NewDecoder(strings.NewReader(got)); ; {
 			if _, err := d.ReadValue(); err == io.EOF {
 				break

@@ -58,7 +58,7 @@ func TestForeignFiles(t *testing.T) {
 		{"doc", "jsonl", "{}\n{}\n{}\n{\"id\":1}\n{}\n", Import{}, `{"_id":"1","id":1}`,
 			"--new-ids generates ids\nline 2-3, 5: the same as in line 1\n"},
 		{"doc", "tsv", copied, Import{}, `{"_id":"1","id":1,"note":"\\N","n":7} {"_id":"2","id":2,"note":"x"}`, `--null '\N'`},
-		{"doc", "tsv", copied, Import{Null: `\N`}, `{"_id":"1","id":1,"note":null,"n":7} {"_id":"2","id":2,"note":"x"}`, ""},
+		{"doc", "tsv", copied, Import{Null: `\N`}, `{"_id":"1","id":1,"note":null,"n":7} {"_id":"2","id":2,"note":"x"}`, "--dialect mysql"},
 		{"doc", "csv", vectors, Import{VectorColumn: "a"}, "", "is for vector/NAME"},
 		{"vector", "json", `{"result":{"points":[{"id":1,"payload":{"a":1},"vector":[1,2]}],"next":null}}`, Import{Metric: "cosine"},
 			`{"id":"1","vector":[1,2],"meta":{"a":1}}`, "result.points"},

@@ -41,7 +41,7 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	}
 	best, bestShare, tie := ",", 0.0, false
 	for delimiter := range strings.SplitSeq(delimiters, "") {
-		switch width, share := commonWidth(head, dialect{delimiter, o.quotes == quotesNone}); {
+		switch width, share := commonWidth(head, dialect{delimiter: delimiter, noQuotes: o.quotes == quotesNone}); {
 		case width < 2, share < bestShare:
 		case share == bestShare:
 			tie = true
@@ -56,7 +56,7 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	// is as long as the table, so look for a preamble with each delimiter.
 	if bestShare == 0 && o.columnNames == nil {
 		for delimiter := range strings.SplitSeq(delimiters, "") {
-			if o.hasPreamble(head, dialect{delimiter, o.quotes == quotesNone}) {
+			if o.hasPreamble(head, dialect{delimiter: delimiter, noQuotes: o.quotes == quotesNone}) {
 				return delimiter, nil
 			}
 		}

@@ -19,7 +19,7 @@ type Import struct {
 	// The following options describe the file. An empty option is detected from the file or takes its
 	// default.
 	Format       string
-	Dialect      string // "postgres" for the CSV of PostgreSQL's COPY
+	Dialect      string // "postgres" for the CSV of PostgreSQL's COPY, or "mysql" for MySQL's INTO OUTFILE
 	SkipLines    int    // the number of lines to ignore at the start of a CSV file
 	Encoding     string
 	Delimiter    string
@@ -123,8 +123,9 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 
 // chooseFormat returns the format of the file. A dialect implies CSV if nothing else tells the format.
 func (im *importer) chooseFormat() (format, error) {
-	if im.Dialect != "" && im.Dialect != dialectPostgres {
-		return "", &OptionError{"--dialect", fmt.Sprintf("must be %s, not %q", dialectPostgres, im.Dialect)}
+	if im.Dialect != "" && im.Dialect != dialectPostgres && im.Dialect != dialectMySQL {
+		return "", &OptionError{"--dialect",
+			fmt.Sprintf("must be %s or %s, not %q", dialectPostgres, dialectMySQL, im.Dialect)}
 	}
 	f, err := im.src.format(im.Format, im.File, im.model)
 	if im.Dialect != "" && im.Format == "" && (err != nil || im.File == "-") {
@@ -143,6 +144,7 @@ func (im *importer) prepareText(format format) error {
 	}
 	im.src.skipLines = im.SkipLines
 	im.src.exact = im.Dialect != ""
+	im.src.binary = im.Dialect == dialectMySQL
 	if err := im.src.setEncoding(im.Encoding, im.notes); err != nil {
 		return err
 	}
@@ -167,6 +169,9 @@ func (im *importer) load(ctx context.Context, format format) error {
 	}
 	if table, ok := im.model.(*sqlTable); ok {
 		if err := table.describe(ctx, im.Client); err != nil {
+			return err
+		}
+		if err := table.warnAboutKey(ctx, cluster{im.Client}); err != nil {
 			return err
 		}
 	}
@@ -244,8 +249,9 @@ func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	}
 	t := &table{tableOptions: o, src: im.src}
 	var in tableReader = t
-	if im.Dialect == dialectPostgres {
-		in = postgresTable{t}
+	if im.Dialect != "" {
+		t.dialect.escapes = im.Dialect == dialectMySQL
+		in = &exactTable{table: t, model: im.model}
 	}
 	if err := in.open(); err != nil {
 		return nil, err

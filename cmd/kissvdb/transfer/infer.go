@@ -14,8 +14,9 @@ import (
 type columnType string
 
 const (
-	typeText   columnType = "text"
-	typeNumber columnType = "number"
+	typeText    columnType = "text"
+	typeNumber  columnType = "number"
+	typeBoolean columnType = "boolean"
 	// typeJSON accepts any JSON value, as well as spreadsheet spellings such as TRUE and 1,5.
 	typeJSON columnType = "json"
 )
@@ -33,12 +34,12 @@ func parseTypes(list string) (columnTypes, error) {
 	for n, part := range parts {
 		i := strings.LastIndexByte(part, '=')
 		name, t := strings.TrimSpace(part[:max(i, 0)]), columnType(strings.TrimSpace(part[i+1:]))
-		if t != typeText && t != typeJSON && t != typeNumber {
+		if t != typeText && t != typeJSON && t != typeNumber && t != typeBoolean {
 			if i < 0 && n+1 < len(parts) { // The comma is part of a column's name.
 				parts[n+1] = part + "," + parts[n+1]
 				continue
 			}
-			return nil, &OptionError{"--types", fmt.Sprintf("accepts text, number and json, not %q", t)}
+			return nil, &OptionError{"--types", fmt.Sprintf("accepts text, number, boolean and json, not %q", t)}
 		}
 		types[name] = t
 	}
@@ -66,6 +67,8 @@ func (r conversion) value(cell string) (jsontext.Value, error) {
 		return nil, fmt.Errorf("%s is not UTF-8", quote(cell))
 	case r.columnType == typeText:
 		return quote(cell), nil
+	case r.columnType == typeBoolean:
+		return parseBoolean(cell)
 	}
 	if n, ok := parseNumber(strings.TrimSpace(cell), r.notation); ok {
 		return jsontext.Value(n.String()), nil
@@ -84,6 +87,17 @@ func (r conversion) value(cell string) (jsontext.Value, error) {
 	return nil, fmt.Errorf("%s is not a JSON value", quote(cell))
 }
 
+// parseBoolean converts a cell of the kind boolean. It ignores case, because spreadsheets write TRUE and FALSE.
+func parseBoolean(cell string) (jsontext.Value, error) {
+	switch strings.ToLower(cell) {
+	case "t", "true", "1":
+		return jsontext.Value("true"), nil
+	case "f", "false", "0":
+		return jsontext.Value("false"), nil
+	}
+	return nil, fmt.Errorf("%s is not a boolean: t, f, true, false, 1 or 0", clip(quote(cell)))
+}
+
 // An inference chooses how the cells of each CSV column are converted. A column's type is taken from
 // --types if given, then from the destination SQL table, and is otherwise inferred from the cells. A
 // conversion is silent only if it is lossless or unambiguous; otherwise a warning or an error tells the
@@ -100,6 +114,8 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, *ambi
 	switch {
 	case given == typeText:
 		return conversion{columnType: typeText, verbatim: true}, nil
+	case given == typeBoolean:
+		return conversion{columnType: typeBoolean}, nil
 	case given != "":
 		in, doubt := f.notation(c, name)
 		return conversion{columnType: given, notation: in}, doubt

@@ -72,7 +72,7 @@ var foreignDumps = map[string]*regexp.Regexp{
 }
 
 const exportTables = "export each table as CSV with a header, and import that into sql/TABLE, " +
-	"with --dialect postgres if it comes from PostgreSQL"
+	"with --dialect postgres if it comes from PostgreSQL; for MySQL, use SELECT ... INTO OUTFILE and --dialect mysql"
 
 // loadScript imports a script, such as a dump.
 func (im *importer) loadScript(ctx context.Context) error {

@@ -58,8 +58,80 @@ func TestPostgresDialect(t *testing.T) {
 			Import{Dialect: dialectPostgres, Columns: "a,b"}},
 		{"types", "a, b", "a,b\n1,02\n3,\"\"\n", `["1" 2]`, `line 3: column b: "" is not`,
 			Import{Dialect: dialectPostgres, Types: "a=text,b=number"}},
-		{"another dialect", "a", "a\n1\n", "", "--dialect: must be postgres", Import{Dialect: "mysql"}},
+		{"another dialect", "a", "a\n1\n", "", "--dialect: must be postgres or mysql", Import{Dialect: "oracle"}},
+		{"booleans as numbers", "a INTEGER, b NUMERIC, c REAL", "a,b,c\nt,f,t\n", "[1 0 1.0]", "", pg},
+		{"prices", "", "price\n9.50\n10\n", `["9.50"]["10"]`, "warning: line 2, column price: the numbers are read as text", pg},
+		{"prices as numbers", "", "price\n9.50\n10\n", "[9.5][10]", "created", Import{Dialect: dialectPostgres, Types: "price=number"}},
+		{"long numbers", "a", "a\n12345678901234567890\n", `["12345678901234567890"]`, "would lose digits", pg},
+		{"NaN without a type", "a", "a\n1\nNaN\n", `["1"]["NaN"]`, "NaN is not finite", pg},
+		{"the text format", "a TEXT, b TEXT", "a\tb\nx\t\\N\n", `["x" "\\N"]`, "--dialect mysql", Import{Dialect: dialectPostgres, Format: "tsv"}},
+		{"the text format as a header", "a, b", "x\t\\N\n", "", "--dialect mysql", pg},
+		{`\N in CSV`, "a TEXT, b TEXT", "a,b\nx,\\N\n", `["x" "\\N"]`, "", pg},
 	})
+}
+
+func TestKeyWarning(t *testing.T) {
+	t.Parallel()
+	var cases []tableCase
+	for columns, message := range map[string]string{
+		"id SERIAL PRIMARY KEY, n":                 "INTEGER PRIMARY KEY",
+		"id BIGINT PRIMARY KEY, n":                 "INTEGER PRIMARY KEY",
+		"id INTEGER AUTO_INCREMENT PRIMARY KEY, n": "INTEGER PRIMARY KEY",
+		"id bigserial, n":                          "INTEGER PRIMARY KEY",
+		"id integer PRIMARY KEY, n":                "",
+		"id BIGINT NOT NULL PRIMARY KEY, n":        "",
+		"id INT, n INT, PRIMARY KEY (id, n)":       "",
+	} {
+		cases = append(cases, tableCase{name: columns, columns: columns, text: "id,n\n1,2\n", rows: "[1 2]", message: message})
+	}
+	runTableCases(t, cases)
+}
+
+func TestBooleanKind(t *testing.T) {
+	t.Parallel()
+	for _, dialect := range []string{"", dialectPostgres, dialectMySQL} {
+		const text = "t\nf\ntrue\nFALSE\n1\n0\nyes\n"
+		im := Import{Dialect: dialect, Columns: "a", Types: "a=boolean"}
+		runTableCases(t, []tableCase{{dialect, "", text, "[1][0][1][0][1][0]", `line 7: column a: "yes" is not a boolean`, im}})
+		im.NewIDs = true
+		got, _, err := readAll(t, "a.csv", text, im)
+		if err != nil || got != strings.Repeat("{\"a\":true}\n{\"a\":false}\n", 3) {
+			t.Errorf("documents in the dialect %q: %s, %v", dialect, got, err)
+		}
+	}
+}
+
+func TestMetadataInDialects(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	if err := c.Vectors("v").Create(t.Context(), 2, "cosine"); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ dialect, columns, text, meta, message string }{
+		{dialectPostgres, "metadata", `a,"[1,0]","{""lang"":""es""}"`, `{"lang":"es"}`, ""},
+		{dialectPostgres, "metadata,team", `a,"[1,0]","{""lang"":""es""}",red`, `{"lang":"es","team":"red"}`, ""},
+		{dialectPostgres, "meta,team", `a,"[1,0]",null,red`, `{"team":"red"}`, ""},
+		{dialectPostgres, "meta", `a,"[1,0]",es`, `"es"`, "is not a JSON object"},
+		{dialectPostgres, "extra", `a,"[1,0]",{}`, `{"extra":"{}"}`, "--types extra=json"},
+		{dialectMySQL, "payload", "a\t[1,0]\t{\"n\":1}", `{"n":1}`, ""},
+	} {
+		_, report := importText(t, c, "vector/v", "v.csv", tt.text, Import{Dialect: tt.dialect, Columns: "id,embedding," + tt.columns})
+		got, _ := exportText(t, Export{Client: c, From: "vector/v"})
+		if got != `{"id":"a","vector":[1,0],"meta":`+tt.meta+"}\n" || !mentions(report, tt.message) {
+			t.Errorf("%s: got %s%s", tt.text, got, report)
+		}
+	}
+}
+
+// exportText returns what an export writes to standard output, and its report.
+func exportText(t *testing.T, ex Export) (text, report string) {
+	t.Helper()
+	var out, notes strings.Builder
+	ex.File, ex.Stdout, ex.Report = "-", &out, &notes
+	if _, err := ex.Run(t.Context()); err != nil {
+		notes.WriteString("error: " + err.Error())
+	}
+	return out.String(), notes.String()
 }
 
 // TestPostgresWarning checks that a file without --dialect is read as any other CSV, and that the flag is

@@ -30,6 +30,7 @@ type source struct {
 	read      int64             // bytes consumed by the latest reader
 	skipLines int               // the number of leading lines that text leaves out
 	exact     bool              // whether to avoid the guesses that could change or drop a cell
+	binary    bool              // whether cells may hold any bytes, so that their reader has to check the encoding
 }
 
 // openSource opens a file. Standard input, a pipe or the content of a compressed file is
@@ -120,7 +121,7 @@ func (s *source) endsLinesWithCR(head []byte) bool {
 	first, _, _ := bytes.Cut(head, []byte("\n"))
 	before, _, found := bytes.Cut(first, []byte("\r"))
 	quoted := bytes.Count(before, []byte(`"`))%2 == 1
-	if !found || s.exact && quoted {
+	if !found || s.binary || s.exact && quoted {
 		return false
 	}
 	return bytes.Count(head, []byte("\r")) > bytes.Count(head, []byte("\n")) && !bytes.Contains(head, []byte("\r\n"))
@@ -166,12 +167,16 @@ func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 		s.charset, err = findEncoding(name)
 		return err
 	}
+	// MySQL escapes NUL bytes, so they tell UTF-16 from bytes that only begin like it.
+	if s.binary && !bytes.Contains(s.head(), []byte{0}) {
+		return nil
+	}
 	r := bufio.NewReaderSize(s.bytes(), headBytes)
 	start, err := r.Peek(4)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if s.charset = wideEncoding(start); s.charset != nil {
+	if s.charset = wideEncoding(start); s.charset != nil || s.binary {
 		return nil
 	}
 	if s.skipLines > 0 {

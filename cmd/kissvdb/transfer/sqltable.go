@@ -22,6 +22,8 @@ type sqlTable struct {
 	notes io.Writer
 	// columns holds the table's column declarations, keyed by foldName of the column name.
 	columns map[string]sqlColumn
+	// insertable names, in order, the columns of an existing table that are neither generated nor hidden.
+	insertable []string
 	// newTypes holds the inferred SQL type of each column, if known, for use when the table has to be
 	// created.
 	newTypes map[string]string
@@ -48,7 +50,6 @@ type sqlColumn struct {
 	real       bool // whether the column is declared as floating point
 	converts   bool // whether the column's affinity converts text to numbers
 	numeric    bool // whether the declared type is meant for numbers, including 1 and 0 as booleans
-	boolean    bool
 	blob       bool
 	hasDefault bool
 }
@@ -79,9 +80,9 @@ var numericText = regexp.MustCompile(`^\s*[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?\
 
 func declareColumn(declared string) sqlColumn {
 	c := columnByAffinity(declared)
-	c.boolean = booleanType.MatchString(declared)
 	c.blob = blobType.MatchString(declared)
-	c.numeric = c.boolean || c.columnType == typeNumber && !falseIntegerType.MatchString(declared)
+	c.numeric = booleanType.MatchString(declared) ||
+		c.columnType == typeNumber && !falseIntegerType.MatchString(declared)
 	return c
 }
 
@@ -146,7 +147,7 @@ func (*sqlTable) stripsID(string) bool { return false }
 func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 	t.columns, t.newTypes = map[string]sqlColumn{}, map[string]string{}
 	t.warned = map[columnWarning]bool{}
-	query := "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL'" +
+	query := "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL', hidden" +
 		" FROM pragma_table_xinfo(" + literal(quote(t.name)) + ")"
 	for r, err := range (cluster{c}).query(ctx, query) {
 		if err != nil {
@@ -155,6 +156,28 @@ func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 		column := declareColumn(unquote(r[1]))
 		column.hasDefault = string(r[2]) == "1"
 		t.columns[foldName(unquote(r[0]))] = column
+		if string(r[3]) == "0" {
+			t.insertable = append(t.insertable, unquote(r[0]))
+		}
+	}
+	return nil
+}
+
+// warnAboutKey warns about a column that another database would number, but in which SQLite stores NULL if an
+// insert leaves the column out.
+func (t *sqlTable) warnAboutKey(ctx context.Context, db database) error {
+	name := literal(quote(t.name))
+	// Every primary key except an INTEGER PRIMARY KEY has an index.
+	query := "SELECT name, type FROM pragma_table_info(" + name + `) WHERE NOT "notnull" AND dflt_value IS NULL` +
+		" AND (type LIKE '%serial%' OR pk AND type LIKE '%int%'" +
+		" AND (SELECT max(pk) FROM pragma_table_info(" + name + ")) = 1" +
+		" AND EXISTS (SELECT 1 FROM pragma_index_list(" + name + ") WHERE origin = 'pk'))"
+	for r, err := range db.query(ctx, query) {
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(t.notes, "warning: column %s is declared as %s, so an insert that leaves it out stores NULL: "+
+			"only INTEGER PRIMARY KEY generates ids\n", unquote(r[0]), unquote(r[1]))
 	}
 	return nil
 }

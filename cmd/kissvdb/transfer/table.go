@@ -64,6 +64,7 @@ type table struct {
 	trimmed     bool     // whether the note about trimmed whitespace has been printed
 	// postgresHint describes the first cell that suggests --dialect postgres, or is empty.
 	postgresHint string
+	mysqlHint    mysqlHint
 }
 
 // open scans the whole table to infer its dialect and types, and rewinds to its first row.
@@ -96,6 +97,7 @@ func (t *table) open() error {
 		fmt.Fprintf(t.notes, "warning: %s: if PostgreSQL wrote the file, import it with --dialect postgres\n",
 			t.postgresHint)
 	}
+	t.mysqlHint.report(t.notes, t.null)
 	if err := t.nameColumns(columns); err != nil {
 		return err
 	}
@@ -183,6 +185,7 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 	}
 	mayBePostgres := t.mayBePostgres()
 	err = t.eachRecord(func(r record) {
+		t.mysqlHint.add(r)
 		if r.width() > len(columns) {
 			return // The row will be rejected, so it must not affect the types.
 		}
@@ -242,7 +245,7 @@ func (t *table) quotesAreLiteral() (ordinary bool) {
 // rectangular reports whether all lines from the header on have the same number of cells
 // if quotes are ordinary characters.
 func (t *table) rectangular() bool {
-	in, width := t.records(dialect{t.dialect.delimiter, true}), 0
+	in, width := t.records(dialect{delimiter: t.dialect.delimiter, noQuotes: true}), 0
 	for {
 		r, err := in.read()
 		switch {
@@ -300,7 +303,14 @@ func (t *table) next() (row, error) {
 }
 
 func (t *table) widthError(r record) error {
-	return fmt.Errorf("has %s, the header has %d", results.Count(r.count(), "cell"), len(t.names))
+	cells := results.Count(r.count(), "cell")
+	switch {
+	case t.columnNames != nil:
+		return fmt.Errorf("has %s, --columns names %d", cells, len(t.names))
+	case t.dialect.escapes:
+		return fmt.Errorf("has %s, the table takes %d: --columns and --delimiter describe the file", cells, len(t.names))
+	}
+	return fmt.Errorf("has %s, the header has %d", cells, len(t.names))
 }
 
 // content returns the text to import for cell c. The first time that it trims whitespace from a text cell,

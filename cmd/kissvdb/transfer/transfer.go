@@ -10,7 +10,8 @@
 //	source.go, unpack.go, encoding.go  input files: encodings, compression, signatures
 //	row.go, id.go                      rows and their ids
 //	csv.go, header.go, table.go        reading CSV and TSV: records, column names, rows
-//	postgres.go                        reading and recognizing PostgreSQL's CSV
+//	exact.go, exactcolumn.go           reading the files of databases, as --dialect names them
+//	postgres.go, mysql.go              the syntax of these files, and recognizing it
 //	preamble.go                        skipping introductory lines above a CSV header
 //	column.go, infer.go, number.go     inferring column types
 //	ambiguity.go                       suggesting flags for ambiguous columns
