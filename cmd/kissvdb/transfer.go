@@ -18,10 +18,11 @@ const transferRetryTimeout = time.Minute
 // exportCommand writes data of a running cluster to a file that other programs read.
 type exportCommand struct {
 	Cluster
-	From   string `arg:"" help:"What to export: state (all keys), doc/NAME (documents), vector/NAME (vectors), sql (the whole SQL database) or sql/TABLE."`
-	Output Path   `short:"o" default:"-" placeholder:"FILE" help:"File to write. An existing one is replaced once the export is complete. Without it, the standard output is used."`
-	Format string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql and sql/TABLE. Without it, the name of the file tells, and the standard output has jsonl or a dump."`
-	Plain  bool   `help:"Do not mark text that a spreadsheet would run as a formula. For csv and tsv that programs read."`
+	From    string `arg:"" help:"What to export: state (all keys), doc/NAME (documents), vector/NAME (vectors), sql (the whole SQL database) or sql/TABLE."`
+	Output  Path   `short:"o" default:"-" placeholder:"FILE" help:"File to write. An existing one is replaced once the export is complete. Without it, the standard output is used."`
+	Format  string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql and sql/TABLE. Without it, the name of the file tells, and the standard output has jsonl or a dump."`
+	Dialect string `placeholder:"NAME" help:"postgres writes the CSV of PostgreSQL's COPY, with all text as it is. Use it for files that other programs read. It implies --plain."`
+	Plain   bool   `help:"Do not mark text in csv and tsv that a spreadsheet would run as a formula."`
 }
 
 // Help returns the long text of --help.
@@ -42,8 +43,8 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 	}
 	defer node.Close()
 	rows, err := (&transfer.Export{
-		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format, Plain: c.Plain,
-		Report: p.Stderr, Bar: terminal(p.Stderr),
+		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format,
+		Dialect: c.Dialect, Plain: c.Plain, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if err != nil || c.Output == "-" {
 		return optionError(err)

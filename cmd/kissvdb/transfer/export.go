@@ -16,7 +16,6 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // An Export writes data from a cluster to a file.
@@ -28,6 +27,8 @@ type Export struct {
 	Stdout io.Writer
 	// Format is the file format. If it is empty, the extension of File decides.
 	Format string
+	// Dialect is "postgres" for the CSV of PostgreSQL's COPY, which implies Plain, or empty.
+	Dialect string
 	// Plain turns off the escaping of CSV and TSV cells that a spreadsheet would evaluate as formulas.
 	Plain  bool
 	Report io.Writer // receives notes and warnings
@@ -47,7 +48,10 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	table := &tableWriter{delimiter: ",", plain: ex.Plain, hasID: model.ids() != nil}
+	table := &tableWriter{delimiter: ",", plain: ex.Plain, postgres: ex.Dialect == dialectPostgres}
+	if ids := model.ids(); ids != nil {
+		table.idName = ids[0]
+	}
 	table.sql, _ = model.(*sqlTable)
 	if format.isDump() {
 		err := ex.dump(ctx, format, table.sql, notes, count)
@@ -80,9 +84,8 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	default:
 		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, table) })
 	}
-	if err == nil && table.marked > 0 {
-		fmt.Fprintf(notes, "Marked %s with a ' so that spreadsheets do not run them as formulas. "+
-			"Import removes the marks, and --plain leaves them out.\n", results.Count(table.marked, "cell"))
+	if err == nil {
+		table.report(notes)
 	}
 	return written, err
 }
@@ -93,7 +96,7 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 	if err != nil {
 		return nil, "", err
 	}
-	format, err := findFormat(ex.Format, ex.File, model)
+	format, err := ex.chooseFormat(model)
 	if err != nil {
 		return nil, "", err
 	}
@@ -110,6 +113,21 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 		}
 	}
 	return model, format, err
+}
+
+// chooseFormat returns the format of the file. A dialect implies CSV if nothing else tells the format.
+func (ex *Export) chooseFormat(m model) (format, error) {
+	f, err := findFormat(ex.Format, ex.File, m)
+	switch {
+	case ex.Dialect == "":
+	case ex.Dialect != dialectPostgres:
+		return "", &OptionError{"--dialect", fmt.Sprintf("must be %s for an export, not %q", dialectPostgres, ex.Dialect)}
+	case ex.Format == "" && (err != nil || ex.File == "-"):
+		return findFormat(string(formatCSV), ex.File, m)
+	case err == nil && f != formatCSV && f != formatTSV:
+		return "", &OptionError{"--dialect", "is for csv and tsv, but the --format is " + string(f)}
+	}
+	return f, err
 }
 
 // dump writes a dump of table, or of the whole SQL database if table is nil. It calls

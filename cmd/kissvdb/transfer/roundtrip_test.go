@@ -98,7 +98,7 @@ func TestTablesRoundTrip(t *testing.T) {
 		}
 		format, plain := pick(r, []format{formatCSV, formatTSV}), r.IntN(4) == 0
 		var file bytes.Buffer
-		w := &tableWriter{delimiter: ",", hasID: true, plain: plain}
+		w := &tableWriter{delimiter: ",", idName: idMember, plain: plain}
 		if err := encode(&file, format, all, w); err != nil {
 			t.Fatal(err)
 		}

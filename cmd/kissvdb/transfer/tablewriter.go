@@ -3,18 +3,22 @@ package transfer
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"os"
 	"strings"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // A tableWriter writes CSV or TSV that yields the same values when it is imported again. Text is written as
 // is, unless it would be read back as another type; in that case its whole column is written as JSON.
 type tableWriter struct {
 	delimiter string
+	postgres  bool      // whether a postgresWriter writes the lines instead
+	idName    string    // the name of the first column if it holds ids, where 7 and "7" are equivalent
 	plain     bool      // whether to leave formula-like cells unescaped
-	hasID     bool      // whether the first column holds ids, where 7 and "7" are equivalent
 	sql       *sqlTable // the source table, or nil if the source is not SQL
 	marked    int       // the number of formula-like cells escaped with an apostrophe
 
@@ -30,6 +34,14 @@ type tableWriter struct {
 type tableColumn struct {
 	column // a summary of the column's string values
 	asJSON bool
+	// showsJSON is true if some value is neither a number nor a boolean, which are the same in JSON and plain text.
+	showsJSON bool
+}
+
+// A lineWriter writes the lines of a table, once all rows have been observed.
+type lineWriter interface {
+	writeHeader()
+	writeRow(r *row)
 }
 
 // encode writes a column for each member name that occurs. It spools the rows to a
@@ -54,13 +66,18 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 			}
 		}
 	})
+	var lines lineWriter = t
+	if t.postgres {
+		lines = postgresWriter{t}
+		t.ensureHeader()
+	}
 	if err = errors.Join(err, kept.Flush()); err != nil || len(t.names) == 0 {
 		return err
 	}
 	if _, err := scratch.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	t.writeHeader()
+	lines.writeHeader()
 	for in := (&jsonLines{text: bufio.NewReaderSize(scratch, headBytes)}); ; {
 		r, err := in.next()
 		if errors.Is(err, io.EOF) {
@@ -69,8 +86,18 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 		if err = errors.Join(err, r.err); err != nil {
 			return err
 		}
-		cells := t.cells(&r)
-		t.write(cells, strings.Join(cells, "") == "")
+		lines.writeRow(&r)
+	}
+}
+
+// ensureHeader names the columns of a source without rows.
+func (t *tableWriter) ensureHeader() {
+	switch {
+	case len(t.names) > 0:
+	case t.sql != nil:
+		t.names = t.sql.insertable
+	default:
+		t.names = []string{t.idName}
 	}
 }
 
@@ -89,14 +116,18 @@ func (t *tableWriter) observe(r *row) {
 			t.names = append(t.names, m.name)
 			t.columns = append(t.columns, tableColumn{})
 		}
-		switch c := &t.columns[i]; {
-		case m.value.Kind() == '"':
+		c := &t.columns[i]
+		switch kind := m.value.Kind(); {
+		case t.postgres: // The form of a cell does not depend on the rest of its column.
+		case kind == '"':
 			text := unquote(m.value)
 			c.add(1, text)
+			c.showsJSON = true
 			c.asJSON = c.asJSON || strings.TrimSpace(text) == ""
 			t.merging = t.merging || strings.Contains(text, "\n") && strings.Contains(text, "\t")
 		case !t.omits(m):
 			c.asJSON = true
+			c.showsJSON = c.showsJSON || kind != '0' && kind != 't' && kind != 'f'
 		}
 	}
 }
@@ -106,7 +137,7 @@ func (t *tableWriter) writeHeader() {
 	cells := make([]string, len(t.names))
 	for i, name := range t.names {
 		c := &t.columns[i]
-		c.asJSON = c.asJSON || c.json.encoded() || !c.isText() && (i > 0 || !t.hasID) ||
+		c.asJSON = c.asJSON || c.json.encoded() || !c.isText() && (i > 0 || t.idName == "") ||
 			t.sql.column(name).takesAsNumbers(&c.column)
 		cells[i] = t.mark(name)
 	}
@@ -114,7 +145,7 @@ func (t *tableWriter) writeHeader() {
 	t.write(cells, t.merging && t.delimiter == "\t")
 }
 
-func (t *tableWriter) cells(r *row) []string {
+func (t *tableWriter) writeRow(r *row) {
 	cells := make([]string, len(t.names))
 	for _, m := range r.members {
 		switch i := t.indexes[m.name]; {
@@ -125,7 +156,7 @@ func (t *tableWriter) cells(r *row) []string {
 			cells[i] = t.mark(unquote(m.value))
 		}
 	}
-	return cells
+	t.write(cells, strings.Join(cells, "") == "")
 }
 
 func (t *tableWriter) mark(text string) string {
@@ -137,17 +168,40 @@ func (t *tableWriter) mark(text string) string {
 }
 
 // write writes one record. It quotes cells that contain any possible delimiter, so that a later import
-// detects the right delimiter. Write errors are reported when t.out is flushed.
+// detects the right delimiter.
 func (t *tableWriter) write(cells []string, quoteFirst bool) {
 	for i, cell := range cells {
-		if i > 0 {
-			_, _ = t.out.WriteString(t.delimiter)
-		}
 		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+byteOrderMark) ||
 			strings.TrimSpace(cell) != cell {
-			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+			cells[i] = quoteCell(cell)
 		}
-		_, _ = t.out.WriteString(cell)
 	}
+	t.writeLine(cells)
+}
+
+func quoteCell(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
+
+// writeLine writes cells that are already quoted. Write errors are reported when t.out is flushed.
+func (t *tableWriter) writeLine(cells []string) {
+	_, _ = t.out.WriteString(strings.Join(cells, t.delimiter))
 	_ = t.out.WriteByte('\n')
+}
+
+// report tells the user about the cells that other programs do not read as the stored values.
+func (t *tableWriter) report(notes io.Writer) {
+	if t.marked > 0 {
+		fmt.Fprintf(notes, "Marked %s with a ' so that spreadsheets do not run them as formulas. "+
+			"Import removes the marks, and --plain leaves them out.\n", results.Count(t.marked, "cell"))
+	}
+	var encoded []string
+	for i := range t.columns {
+		if c := &t.columns[i]; c.asJSON && c.showsJSON {
+			encoded = append(encoded, t.names[i])
+		}
+	}
+	if encoded != nil {
+		fmt.Fprintf(notes, "note: wrote %s as JSON, which puts quotes around text: %s. "+
+			"For other programs, --dialect postgres writes text as it is.\n",
+			results.Count(len(encoded), "column"), strings.Join(encoded, ", "))
+	}
 }

@@ -16,6 +16,7 @@
 //	column.go, infer.go, number.go     inferring column types
 //	ambiguity.go                       suggesting flags for ambiguous columns
 //	tablewriter.go, formula.go         writing CSV and TSV
+//	postgreswriter.go                  writing PostgreSQL's CSV
 //	json.go, dataframe.go              JSON, and pandas DataFrames in JSON
 //	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON
 //	npy.go                             NumPy arrays
