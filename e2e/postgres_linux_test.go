@@ -1,14 +1,11 @@
 package e2e
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,16 +13,8 @@ import (
 
 var postgresDir = flag.String("postgres", "", "the directory of PostgreSQL's programs; empty = skip TestMoveFromPostgres")
 
-// A postgresColumn is a column that is moved from PostgreSQL.
-type postgresColumn struct {
-	name     string
-	from, to string // its type in PostgreSQL, and its declaration according to the manual
-	values   string // its first values, as a list in SQL
-	random   string // an expression for further values, or empty
-}
-
-func postgresColumns() []postgresColumn {
-	return []postgresColumn{
+func postgresColumns() []movedColumn {
+	return []movedColumn{
 		{"small", "smallint", "INTEGER", "0, -32768", ""},
 		{"whole", "integer", "INTEGER", "2147483647", "random() * 1e9"},
 		{"big", "bigint", "INTEGER", "9223372036854775807, -9223372036854775808, 9007199254740993", ""},
@@ -57,9 +46,9 @@ func postgresColumns() []postgresColumn {
 	}
 }
 
-// expressions returns how PostgreSQL and KissVDB render the column, so that equal cells give equal JSON.
+// postgresExpressions returns how PostgreSQL and KissVDB render the column, so that equal cells give equal JSON.
 // Neither expression depends on CSV.
-func (c postgresColumn) expressions() (postgres, kissvdb string) {
+func (c movedColumn) postgresExpressions() (postgres, kissvdb string) {
 	postgres, kissvdb = "format('%s', @)", "@"
 	switch {
 	case c.to == "INTEGER":
@@ -80,92 +69,89 @@ func (c postgresColumn) expressions() (postgres, kissvdb string) {
 	return complete(postgres), complete(kissvdb)
 }
 
-// TestMoveFromPostgres runs the commands of the manual's section on PostgreSQL, and compares every cell. It moves
-// a table with all columns, and then each column alone, where a NULL is an empty line.
+// TestMoveFromPostgres follows the manual to move tables from PostgreSQL, back to PostgreSQL, and from there once more
+// in each format of COPY. It compares every cell with the original after each move. It moves a table with all columns,
+// and then each column alone, where a NULL is an empty line.
 func TestMoveFromPostgres(t *testing.T) {
 	if *postgresDir == "" {
 		t.Skip("needs -postgres")
 	}
-	_, section, _ := strings.Cut(readPage(t, "docs/IMPORT.md"), "\n## PostgreSQL\n")
-	steps := regexp.MustCompile("(?s)```bash\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(steps) != 2 {
-		t.Fatalf("the manual has %d steps, but the test knows the copy and the conversion of times", len(steps))
-	}
+	steps := importSteps(t, "PostgreSQL", 2)
+	copyCSV, convertTimes := steps[0], steps[1]
+	copyText := strings.NewReplacer(" CSV HEADER", "", "--dialect postgres", "--dialect mysql").Replace(copyCSV)
+	export := importSteps(t, "Exported tables", 1)[0]
 	w := newWalkthrough(t)
 	w.use(StartProcesses(t, 3, "--sqlite-enabled"))
 	w.environ = append(w.environ, "PGHOST="+startPostgres(t), "PGUSER=postgres")
 	w.psql("CREATE TYPE mood AS ENUM ('t', 'f')")
 
-	tables := [][]postgresColumn{postgresColumns()}
-	for _, c := range postgresColumns() {
-		tables = append(tables, []postgresColumn{c})
-	}
-	for _, columns := range tables {
-		w.createAccounts(columns)
-		w.try(steps[0][1], "")
-		if len(columns) > 1 || columns[0].name == "created" {
-			w.try(steps[1][1], "")
+	for _, columns := range togetherAndAlone(postgresColumns()) {
+		theirs, ours := make([]string, len(columns)), make([]string, len(columns))
+		for i, c := range columns {
+			theirs[i], ours[i] = c.postgresExpressions()
 		}
-		w.compareAccounts(columns)
+		query := "SET DateStyle = ISO; " +
+			"SELECT json_agg(r) FROM (SELECT " + strings.Join(theirs, ",") + " FROM accounts ORDER BY ctid) r"
+		w.fillPostgres(columns)
+		fetch := func(commands string) {
+			w.createAccounts(columns)
+			w.try(commands, "")
+			if len(columns) > 1 || columns[0].name == "created" {
+				w.try(convertTimes, "")
+			}
+			w.compareAccounts("KissVDB", w.selectAccounts(ours), w.psql(query))
+		}
+		fetch(copyCSV)
+
+		original := w.psql(query)
+		w.psql("TRUNCATE accounts")
+		w.try(export, "")
+		w.compareAccounts("PostgreSQL", w.psql(query), original)
+		w.compareWithPython()
+
+		fetch(copyCSV)
+		fetch(copyText)
 	}
 }
 
-const accountRows = 1000
-
-// createAccounts creates the table accounts in both databases, and fills it in PostgreSQL. Its first row has only
-// NULLs. In KissVDB, every column has a default, which must not replace them.
-func (w *walkthrough) createAccounts(columns []postgresColumn) {
-	var values, declarations []string
+// fillPostgres creates and fills the table accounts. Its first row has only NULLs. The rows are in an inheriting
+// table, which COPY reads only through a SELECT.
+func (w *walkthrough) fillPostgres(columns []movedColumn) {
+	var values []string
 	for _, c := range columns {
 		value := fmt.Sprintf("(ARRAY[%s])[n]::%s", c.values, c.from)
 		if c.random != "" {
 			value = fmt.Sprintf("coalesce(%s, CASE WHEN n > 0 THEN (%s)::%s END)", value, c.random, c.from)
 		}
 		values = append(values, fmt.Sprintf(`%s AS "%s"`, value, c.name))
-		declarations = append(declarations, fmt.Sprintf(`"%s" %s DEFAULT 'default'`, c.name, c.to))
 	}
-	w.psql(fmt.Sprintf("SELECT setseed(0); DROP TABLE IF EXISTS accounts; "+
-		"CREATE TABLE accounts AS SELECT %s FROM generate_series(0, %d) n", strings.Join(values, ","), accountRows-1))
-	w.output("kissvdb", "sql", "DROP TABLE IF EXISTS accounts; CREATE TABLE accounts ("+strings.Join(declarations, ",")+")")
+	w.psql(fmt.Sprintf("SELECT setseed(0); DROP TABLE IF EXISTS accounts CASCADE; "+
+		"CREATE TABLE heir AS SELECT %s FROM generate_series(0, %d) n; "+
+		"CREATE TABLE accounts (LIKE heir); ALTER TABLE heir INHERIT accounts", strings.Join(values, ","), accountRows-1))
 }
 
-func (w *walkthrough) compareAccounts(columns []postgresColumn) {
-	theirs, ours := make([]string, len(columns)), make([]string, len(columns))
-	for i, c := range columns {
-		theirs[i], ours[i] = c.expressions()
-	}
-	want := w.decodeAccounts(w.psql("SET DateStyle = ISO; " +
-		"SELECT json_agg(r) FROM (SELECT " + strings.Join(theirs, ",") + " FROM accounts ORDER BY ctid) r"))
-	got := w.decodeAccounts(w.output("kissvdb", "sql", "-o", "json",
-		"SELECT "+strings.Join(ours, ",")+" FROM accounts ORDER BY rowid"))
-	for i := range want {
-		if !reflect.DeepEqual(got[i], want[i]) {
-			w.t.Fatalf("row %d is\n%#.100v\nbut PostgreSQL has\n%#.100v", i+1, got[i], want[i])
-		}
-	}
-}
-
-func (w *walkthrough) decodeAccounts(text []byte) (rows []map[string]any) {
-	if err := json.Unmarshal(text, &rows); err != nil || len(rows) != accountRows {
-		w.t.Fatalf("%d rows, %v: %.200s", len(rows), err, text)
-	}
-	return rows
+// compareWithPython checks that Python's csv module reads the values from accounts.csv that its sqlite3 module reads
+// from a copy of the table. The csv module returns empty text for NULL, and no cell for an empty line.
+func (w *walkthrough) compareWithPython() {
+	w.output("kissvdb", "export", "sql/accounts", "-o", "accounts.db")
+	w.output("python3", "-c", `
+import csv, sqlite3
+csv.field_size_limit(1 << 20)
+records = csv.reader(open("accounts.csv", newline="", encoding="utf-8"), strict=True)
+rows = sqlite3.connect("accounts.db").execute("SELECT * FROM accounts ORDER BY rowid")
+assert next(records) == [column[0] for column in rows.description]
+for record, row in zip(records, rows, strict=True):
+    for cell, value in zip(record or [""], row, strict=True):
+        if value is None:
+            value = ""
+        elif isinstance(value, bytes):
+            value = "\\x" + value.hex()
+        assert type(value)(cell) == value, (cell, value)
+`)
 }
 
 func (w *walkthrough) psql(sql string) []byte {
 	return w.output("PGCLIENTENCODING=UTF8", "psql", "-XqAt", "-c", sql)
-}
-
-// output runs a command, which may begin with variables, and returns its standard output.
-func (w *walkthrough) output(command ...string) []byte {
-	var stderr strings.Builder
-	cmd := exec.CommandContext(w.t.Context(), "env", command...)
-	cmd.Dir, cmd.Env, cmd.Stderr = w.dir, w.environ, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		w.t.Fatalf("%s: %v\n%s", command, err, &stderr)
-	}
-	return out
 }
 
 // startPostgres starts a server that listens only on a Unix socket, and returns the socket's directory. Its defaults
