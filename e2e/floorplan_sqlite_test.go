@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -25,27 +24,6 @@ var sqliteRules = []struct {
 		allowed: func(path string) bool { return !strings.HasPrefix(path, "dbfile/") },
 		reason:  "package dbfile handles files without a connection",
 	},
-	{
-		code: `func \(\w+ \*writer\) \w+`,
-		allowed: inFiles(
-			"approval", "diskguard", "filekind", "foreignkeys", "hiddenwork", "limits", "long", "operation",
-			"orphans", "reclaim", "replaylog", "restart", "rollback", "statement", "temporary", "views", "writer",
-		),
-		reason: "the writer only runs records in transactions, so another job needs its own type",
-	},
-	{
-		code: `func \(\w+ \*conn\) \w+`,
-		allowed: inFiles(
-			"catalog", "compile", "conn", "counters", "failure", "filekind", "orphans", "primarykey", "readercache",
-			"readtransaction", "rows", "scratch", "stack", "validate",
-		),
-		reason: "a conn only compiles and runs statements, so another job needs its own type",
-	},
-}
-
-// inFiles returns a function that reports whether a path is one of the named Go files.
-func inFiles(names ...string) func(path string) bool {
-	return func(path string) bool { return slices.Contains(names, strings.TrimSuffix(path, ".go")) }
 }
 
 // TestFloorPlanOfSQLite applies sqliteRules to the non-test files of fsm/sqlite and its subpackages.

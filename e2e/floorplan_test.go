@@ -89,7 +89,7 @@ var floorPlan = map[string][]string{
 
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
-		"fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/vector", "fsm/vector/memory", "internal/durable",
+		"fsm/sqlite", "fsm/sqlite/dbfile", "fsm/sqltx", "fsm/state", "fsm/vector", "fsm/vector/memory", "internal/durable",
 		"internal/fault", "internal/rawzstd", "internal/space", "internal/watermark",
 	},
 	"fsm/cache": {"internal/resources"},
@@ -163,7 +163,7 @@ var floorPlan = map[string][]string{
 	},
 	"node/host": {"internal/durable", "internal/fault", "internal/resources", "internal/space"},
 	"node/integrity": {
-		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/task", "node/cluster",
+		"fsm", "fsm/event", "fsm/sqlite/dbfile", "fsm/vector", "internal/durable", "internal/task", "node/cluster",
 		"node/host", "replication",
 	},
 	"node/nodetest": {

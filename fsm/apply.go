@@ -133,7 +133,7 @@ func (f *FSM) beginSQL(e *record.Entry, stamped bool) error {
 		f.sql.DropSchedule()
 		return nil
 	}
-	return f.view.SQL.AwaitVolume(e.Schedule)
+	return f.db.AwaitVolume(e.Schedule)
 }
 
 // flush writes the vectors, SQL results and events that the entry at index has staged.
@@ -142,7 +142,7 @@ func (f *FSM) flush(index uint64) error {
 	if err := f.view.Vectors.Flush(); err != nil {
 		return err
 	}
-	if err := f.view.SQL.Flush(); err != nil {
+	if err := f.db.Flush(); err != nil {
 		return err
 	}
 	return f.events.Append(f.change.Events)
@@ -179,7 +179,7 @@ func (f *FSM) startStores() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.view.SQL.Start(); err != nil {
+	if err := f.db.Start(); err != nil {
 		return err
 	}
 	if err := f.sql.FollowFormat(f.format); err != nil {
@@ -193,7 +193,7 @@ func (f *FSM) startStores() error {
 // if the entry is a no-op that only carries the leader's hash of the earlier results (see record.Stamp).
 func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.mu.Lock()
-	err := f.view.SQL.Commit(index)
+	err := f.db.Commit(index)
 	if err == nil {
 		err = f.sql.FollowFormat(f.format)
 	}
@@ -209,7 +209,7 @@ func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.repacker.Step()
 	f.view.Vectors.Commit()
 	f.view.Index, f.view.Offset, f.view.Time = index, f.change.Offset, f.change.Time
-	f.view.Format, f.view.OutdatedSQL = f.format, f.view.SQL.LastOutdated()
+	f.view.Format, f.view.OutdatedSQL = f.format, f.db.LastOutdated()
 	f.publishTables()
 	f.view.Examined += f.change.Examined
 	f.events.Publish()
@@ -219,7 +219,7 @@ func (f *FSM) publish(index uint64, stampOnly bool) error {
 	}
 	f.mu.Unlock()
 	f.notify()
-	return f.view.SQL.Next()
+	return f.db.Next()
 }
 
 // notify wakes the goroutines that wait for an offset or the next expiry.

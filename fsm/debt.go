@@ -13,7 +13,7 @@ const (
 // Events and vectors add little, because snapshots link their files. debt takes no lock that is held during I/O.
 func (f *FSM) debt() int64 {
 	keys := f.runs.usage()
-	return keys.owed + f.view.SQL.Debt() + max(f.overhead(keys)-smallOverhead, 0)
+	return keys.owed + f.db.Usage.Debt() + max(f.overhead(keys)-smallOverhead, 0)
 }
 
 // overhead returns what every snapshot writes, however little has changed.
@@ -27,7 +27,7 @@ func (f *FSM) effort(whole bool) space.Effort {
 	f.space.Measure()
 	keys := f.runs.usage()
 	// The keys count twice, because a whole snapshot leaves no runs that the next snapshot could share.
-	everything := 2*keys.most + f.view.SQL.UsedBytes() + f.overhead(keys)
+	everything := 2*keys.most + f.db.Usage.UsedBytes() + f.overhead(keys)
 	switch {
 	case everything+f.space.Shortfall() <= 0:
 		return space.Unconstrained
@@ -40,7 +40,7 @@ func (f *FSM) effort(whole bool) space.Effort {
 // Waste returns how much disk space further whole snapshots would free, because the last snapshot had no room to
 // rewrite all of its files. It is 0 if they are not worthwhile. Waste is safe for concurrent use.
 func (f *FSM) Waste() int64 {
-	if waste := f.runs.usage().waste + f.view.SQL.Waste(); waste >= minWaste {
+	if waste := f.runs.usage().waste + f.db.Usage.Copy.Waste(); waste >= minWaste {
 		return waste
 	}
 	return 0
@@ -51,6 +51,6 @@ func (f *FSM) Waste() int64 {
 func (f *FSM) DiskFootprint() int64 {
 	keys := f.runs.usage()
 	// The newest snapshot may still hold rows that have been deleted since, and the other node has to restore them.
-	sql := f.view.SQL.LargestBytes()
+	sql := f.db.Usage.LargestBytes()
 	return keys.all + f.overhead(keys) + 2*sql + f.view.Vectors.DiskBytes() + f.events.Stats().Bytes
 }

@@ -34,7 +34,7 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 	case f.sql.HasSchedule() && record.HasSQL(r.Operation):
 		f.sql.DropSchedule()
 	}
-	s := staging{f: f, index: index, sql: f.view.SQL.Runner()}
+	s := staging{f: f, index: index, sql: f.db.Runner()}
 	return s.request(&r)
 }
 

@@ -75,7 +75,7 @@ func (f *FSM) dropSQL() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.log.Info("low disk: deleting the SQL database before it is restored from a snapshot")
-	err := f.view.SQL.Drop()
+	err := f.db.Drop()
 	f.sql.Close()
 	return err
 }

@@ -37,6 +37,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -46,6 +47,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/spill"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
@@ -104,7 +106,6 @@ type View struct {
 	State   *state.Store  // the key-value store; read only
 	Docs    *doc.Index    // the index of the documents in State
 	Vectors *vector.Store // read only; the pointer never changes
-	SQL     *sqlite.Store // read only; the pointer never changes
 	Format  uint64        // the newest record format in the log so far
 	// OutdatedSQL is the index of the last entry since Open that has run SQL in a format before
 	// record.FormatVersioned, or 0. A replay repeats the bugs of that format, and might have other results.
@@ -140,6 +141,7 @@ type FSM struct {
 	offset    watermark.Mark
 	deadline  *deadline
 	checksums *checksums
+	db        *sqlite.Store
 	sql       *sqltx.Scheduler
 	space     *space.Account
 	runs      *runs // the files in which incremental snapshots store view.State
@@ -222,7 +224,8 @@ func Open(cfg Config) (*FSM, error) {
 		clock:       newClock(cfg.Clocks),
 		deadline:    newDeadline(),
 		checksums:   newChecksums(cfg.Logger),
-		view:        View{State: empty, Docs: doc.New(empty, indexes), Vectors: vectors, SQL: sql},
+		view:        View{State: empty, Docs: doc.New(empty, indexes), Vectors: vectors},
+		db:          sql,
 		idempotency: idempotency.New(),
 		repacker:    state.NewRepacker(empty),
 		runs:        runs,
@@ -251,7 +254,7 @@ func (f *FSM) Close() error {
 	}
 	f.checksums.close()
 	f.sql.Close()
-	return errors.Join(f.view.SQL.Close(), f.view.Vectors.Close(), f.events.Close(), f.spill.Close())
+	return errors.Join(f.db.Close(), f.view.Vectors.Close(), f.events.Close(), f.spill.Close())
 }
 
 // View calls fn with a view of the stores in which no log entry is partly applied. The stores do not change
@@ -280,8 +283,20 @@ func (f *FSM) Cache() *cache.Cache { return f.cache }
 // Meters returns the Meters that report how many bytes a record stores and how long it takes to apply.
 func (f *FSM) Meters() *Meters { return &f.meters }
 
-// SQL returns the SQL store, for its methods that are safe for concurrent use.
-func (f *FSM) SQL() *sqlite.Store { return f.view.SQL }
+// SQLQueries returns the connections that read the SQL database.
+func (f *FSM) SQLQueries() *sqlite.Queries { return f.db.Queries }
+
+// SQLUsage returns the account of the SQL database's space.
+func (f *FSM) SQLUsage() *dbfile.Usage { return f.db.Usage }
+
+// SQLWAL returns the write-ahead log of the SQL database.
+func (f *FSM) SQLWAL() *sqlite.WAL { return f.db.WAL }
+
+// SQLBackgroundTime returns how long a replay would have to wait for the slow SQL since Open.
+func (f *FSM) SQLBackgroundTime() time.Duration { return f.db.BackgroundTime() }
+
+// StopWaitingForSQL makes Apply fail instead of waiting for slow SQL or for its disk, so that the node can stop.
+func (f *FSM) StopWaitingForSQL() { f.db.StopWaiting() }
 
 // Vectors returns the vector store, for maintenance.
 func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }

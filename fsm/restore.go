@@ -62,7 +62,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	if sized, ok := r.(interface{ Size() int64 }); ok && !f.started {
 		f.Preallocate(sized.Size())
 	}
-	s := &restored{cache: f.cache, spill: f.spill, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
+	s := &restored{cache: f.cache, spill: f.spill, vectors: f.view.Vectors.NewRestore(), sql: f.db.NewRestore()}
 	err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s)
 	// If the file that holds the keys (see Config.Spill) has failed, report that error. The failure loses
 	// keys, which would make an intact snapshot look corrupt.
@@ -85,7 +85,7 @@ func (f *FSM) Preallocate(bytes int64) {
 
 // LogEnds sets the index of the last log entry that is available for replay. It is called before the first
 // Restore.
-func (f *FSM) LogEnds(index uint64) { f.view.SQL.SetLogEnd(index) }
+func (f *FSM) LogEnds(index uint64) { f.db.SetLogEnd(index) }
 
 // source is a buffered reader of a snapshot. It supports hard-linking attached files if the underlying
 // reader does. Buffering does not interfere, because an underlying read never spans two files, so the

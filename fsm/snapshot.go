@@ -44,7 +44,7 @@ func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	if f.spill != nil {
 		return nil, errSpilled
 	}
-	sql, err := f.view.SQL.Freeze(files)
+	sql, err := f.db.Freeze(files)
 	if err != nil {
 		return nil, err
 	}
@@ -74,13 +74,13 @@ func (z *frozen) appendPosition(dst []byte) []byte {
 // snapshot rather than an incremental one. It is safe for concurrent use.
 func (f *FSM) SnapshotCost() (bytes int64, whole bool) {
 	bytes, whole = f.runs.cost()
-	return bytes + f.view.SQL.SnapshotCost(), whole && !f.patchesSQL()
+	return bytes + f.db.Usage.SnapshotCost(), whole && !f.patchesSQL()
 }
 
 // patchesSQL reports whether an incremental snapshot should write changed SQL pages individually, as
 // patches.
 func (f *FSM) patchesSQL() bool {
-	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.minBytes
+	return f.backups.Load() == 0 && f.db.Usage.Copy.Size() >= f.runs.minBytes
 }
 
 // BeginBackup avoids SQL patches until the returned function is called. A patch is a set of changed pages

@@ -10,7 +10,7 @@ import (
 // NewSQLReclaimer returns a Reclaimer, which returns the free space of the SQL database to the file system.
 // If one of its steps hits a disk error, the next Apply returns that error.
 func (f *FSM) NewSQLReclaimer() *sqlite.Reclaimer {
-	return f.view.SQL.NewReclaimer(f.RunSQLChore)
+	return f.db.NewReclaimer(f.RunSQLChore)
 }
 
 // RunSQLChore calls sqlite.Store.RunChore between two entries. If that fails, the next Apply returns the error.
@@ -20,7 +20,7 @@ func (f *FSM) RunSQLChore() {
 	if f.failed != nil || !f.started || f.view.Dropped != nil {
 		return
 	}
-	if err := f.view.SQL.RunChore(); err != nil {
+	if err := f.db.RunChore(); err != nil {
 		f.failed = fmt.Errorf("return the free space of the SQL database: %w", err)
 	}
 }
@@ -33,7 +33,7 @@ func (f *FSM) ConvertSQL(ctx context.Context) error {
 	defer f.writer.unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	converted, err := f.view.SQL.Convert(ctx)
+	converted, err := f.db.Convert(ctx)
 	if converted {
 		f.format = max(f.format, sqlite.FormatShrinkingFile)
 		f.view.Format = f.format

@@ -10,7 +10,7 @@ import (
 
 func sqlFileShrinks(t *testing.T, f *fsm.FSM) bool {
 	t.Helper()
-	r, err := f.SQL().Reader(t.Context())
+	r, err := f.SQLQueries().Reader(t.Context())
 	if err != nil || r.Begin(0) != nil {
 		t.Fatal("no reader", err)
 	}

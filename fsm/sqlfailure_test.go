@@ -298,7 +298,7 @@ func TestSchemaTooLargeForQueries(t *testing.T) {
 		fmt.Fprintf(&views, "CREATE VIEW v%d AS SELECT 1 IN (%sa) FROM t;", i, strings.Repeat("a,", 120_000))
 	}
 	asScript(l, record.FormatVersioned, views.String())
-	r, err := l.f.SQL().Reader(t.Context())
+	r, err := l.f.SQLQueries().Reader(t.Context())
 	if err == nil {
 		defer r.Close()
 		err = r.Begin(0)
@@ -306,7 +306,7 @@ func TestSchemaTooLargeForQueries(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "drop large views") {
 		t.Errorf("a query begins with %v", err)
 	}
-	if err := l.f.SQL().Validate(t.Context(), sqlExec("DROP VIEW v0"), sqlite.Allowed{}); err != nil {
+	if err := l.f.SQLQueries().Validate(t.Context(), sqlExec("DROP VIEW v0"), sqlite.Allowed{}); err != nil {
 		t.Errorf("DROP is refused: %v", err)
 	}
 	storedChecksum(t, l.f, uint64(len(l.entries)+1))

@@ -95,7 +95,7 @@ func TestStatementWithoutRoom(t *testing.T) {
 	if f := l.limited(trusted, fill); f == nil || f.Code != fault.InsufficientStorage {
 		t.Fatal(f)
 	}
-	if bytes := l.f.SQL().FileBytes(); bytes > 10<<20 {
+	if bytes := l.f.SQLUsage().FileBytes(); bytes > 10<<20 {
 		t.Errorf("the refused statement has left %d bytes", bytes)
 	}
 	for _, sql := range []string{fill, "INSERT INTO t SELECT count(*) FROM big"} {

@@ -147,7 +147,7 @@ func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
 	q := &sqlite.Query{SQLStatement: sqlExec("SELECT coalesce(group_concat(a, ' '), '') FROM (SELECT a FROM t ORDER BY rowid)").Statements[0]}
 	query := f.SQLTransaction(id, nil).Announced(0)
 	if id == 0 {
-		r, err := f.SQL().Reader(l.t.Context())
+		r, err := f.SQLQueries().Reader(l.t.Context())
 		if err != nil || r.Begin(0) != nil {
 			l.t.Fatal("no reader", err)
 		}

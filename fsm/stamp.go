@@ -46,7 +46,7 @@ func (f *FSM) AcceptDisagreement() (index uint64) {
 		f.failed = nil
 	}
 	f.agreement.waived = true
-	return f.view.SQL.ReplayEnd()
+	return f.db.ReplayEnd()
 }
 
 // CheckStamp compares this node's results with the leader's, given the stamp (the leader's hash of its

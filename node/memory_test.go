@@ -125,7 +125,7 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	testenv.WaitFor(t, func() error {
 		var readers []*sqlite.Reader
 		for range 16 {
-			r, err := n.fsm.SQL().Reader(ctx)
+			r, err := n.fsm.SQLQueries().Reader(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}

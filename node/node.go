@@ -126,14 +126,14 @@ func (n *Node) Close(ctx context.Context) (err error) {
 	n.closeOnce.Do(func() {
 		n.loops.Cancel()
 		// Some loops wait for apply, which may be waiting for disk space.
-		impatience := time.AfterFunc(longStatement, n.fsm.SQL().StopWaiting)
+		impatience := time.AfterFunc(longStatement, n.fsm.StopWaitingForSQL)
 		n.loops.Wait()
 		impatience.Stop()
 		if n.failure.err() == nil && n.replica.Halter.Err() == nil {
 			n.stamper.stamp(ctx, stampInterval)
 			n.Backups.Flush(ctx)
 		}
-		defer time.AfterFunc(longStatement, n.fsm.SQL().StopWaiting).Stop()
+		defer time.AfterFunc(longStatement, n.fsm.StopWaitingForSQL).Stop()
 		err = errors.Join(n.replica.Close(ctx), closeStore(n.fsm, n.dir))
 	})
 	return err

@@ -200,7 +200,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		MachineVersion: fsm.Version,
 		FoundingEntry:  foundingEntry,
 		LogEnds:        b.store.LogEnds,
-		BackgroundTime: b.store.SQL().BackgroundTime,
+		BackgroundTime: b.store.SQLBackgroundTime,
 		BeforeSnapshot: func(ctx context.Context) { reserve.AwaitWAL(ctx, b.store, b.disk.Account) },
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
@@ -227,7 +227,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 			Space:          b.disk.Account,
 			Waste:          b.store.Waste,
 			PrepareInstall: b.prepareInstall,
-			SecondDisk:     b.store.SQL().HasVolume(),
+			SecondDisk:     b.store.SQLUsage().HasVolume(),
 			Full:           b.disk.Full,
 			FreeSpace:      b.disk.FreeSpace,
 		},
@@ -311,8 +311,8 @@ func (b *builder) info() []byte {
 		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
 	}
 	i.DiskLow = i.DiskState == space.Low
-	volume := b.store.SQL().Volume()
-	i.SQLBytes, i.SQLDiskLow = b.store.SQL().LargestBytes(), volume.Low()
+	volume := b.store.SQLUsage().Volume()
+	i.SQLBytes, i.SQLDiskLow = b.store.SQLUsage().LargestBytes(), volume.Low()
 	i.DiskNear = i.DiskNear || volume.Near()
 	i.DiskFree, _, i.DiskReserve = b.disk.Usage()
 	i.Memory, i.MemoryLimit = b.memory.Usage()

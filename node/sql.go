@@ -84,7 +84,7 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allow
 	if n := len(x.Statements); n == 0 || n > MaxStatements && !allowed.Reads {
 		return fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d", n, MaxStatements)
 	}
-	if err := s.store().Validate(ctx, x, allowed); err != nil {
+	if err := s.queries().Validate(ctx, x, allowed); err != nil {
 		return s.fault(ctx, err)
 	}
 	return nil
@@ -126,13 +126,13 @@ func (s *SQL) rows(ctx context.Context, kind admission.Kind, r Read) (*Rows, err
 	if err := s.CheckEnabled(); err != nil {
 		return nil, err
 	}
-	s.store().YieldQuery(ctx)
+	s.queries().YieldQuery(ctx)
 	turn, _, err := s.n.beginSearch(ctx, kind, r)
 	if err != nil {
 		return nil, err
 	}
 	// A restart of the WAL holds new queries back, so it must not have to wait for the whole queue.
-	s.store().YieldAdmittedQuery(ctx)
+	s.queries().YieldAdmittedQuery(ctx)
 	reader, offset, err := s.reader(ctx)
 	if err != nil {
 		turn.End()
@@ -164,7 +164,7 @@ func (s turnEndingSink) Flush() error {
 
 // Linger blocks until the node needs something that the query holds, and returns the reason. The caller must then end
 // the query. If ctx ends first, Linger returns nil. It may be called concurrently with Stream and Close.
-func (r *Rows) Linger(ctx context.Context) error { return r.s.store().Linger(ctx, r.reader) }
+func (r *Rows) Linger(ctx context.Context) error { return r.s.queries().Linger(ctx, r.reader) }
 
 // Close releases the resources of the query.
 func (r *Rows) Close() {
@@ -174,7 +174,7 @@ func (r *Rows) Close() {
 
 // reader returns a reader that sees the database at the returned offset.
 func (s *SQL) reader(ctx context.Context) (*sqlite.Reader, uint64, error) {
-	reader, err := s.store().Reader(ctx)
+	reader, err := s.queries().Reader(ctx)
 	if err != nil {
 		return nil, 0, s.fault(ctx, err)
 	}
@@ -184,7 +184,7 @@ func (s *SQL) reader(ctx context.Context) (*sqlite.Reader, uint64, error) {
 		now       = s.n.fsm.Now()
 	)
 	s.n.fsm.View(func(v *fsm.View) {
-		offset, replaying = v.Offset, v.SQL.Replaying()
+		offset, replaying = v.Offset, s.queries().Replaying()
 		err = reader.Begin(max(now, v.Time))
 	})
 	switch {
@@ -223,24 +223,24 @@ func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []st
 	if res.Types != nil {
 		return res.Types
 	}
-	return s.store().Types(ctx, sql)
+	return s.queries().Types(ctx, sql)
 }
 
 // Running returns the number of queries that are running on this node.
-func (s *SQL) Running() int { return s.store().Running() }
+func (s *SQL) Running() int { return s.queries().Running() }
 
 // Transactions returns the numbers of open transactions and of waiting writes.
 func (s *SQL) Transactions() sqltx.Stats { return s.n.fsm.SQLTransactions().Stats() }
 
 // FileBytes returns the size of the database files, or 0 for an in-memory database.
-func (s *SQL) FileBytes() int64 { return s.store().FileBytes() }
+func (s *SQL) FileBytes() int64 { return s.n.fsm.SQLUsage().FileBytes() }
 
-func (s *SQL) store() *sqlite.Store { return s.n.fsm.SQL() }
+func (s *SQL) queries() *sqlite.Queries { return s.n.fsm.SQLQueries() }
 
 // stopIfDamaged reports whether err means that the database is damaged. If so, the node
 // stops, and the next start restores the database from the log.
 func (s *SQL) stopIfDamaged(err error) (damaged bool) {
-	if damaged = s.store().CheckCorruption(err); damaged {
+	if damaged = s.queries().CheckCorruption(err); damaged {
 		s.n.failure.stop.Report(damagedDatabase(err))
 	}
 	return damaged

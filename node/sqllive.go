@@ -169,7 +169,7 @@ func (q *LiveQuery) attempt(ctx context.Context, cost, timeout time.Duration, ru
 	}
 	var took time.Duration
 	defer func() { job.End(took + runOverhead) }()
-	q.s.store().YieldQuery(ctx)
+	q.s.queries().YieldQuery(ctx)
 	reader, offset, err := q.s.reader(ctx)
 	if err != nil {
 		return err

@@ -143,7 +143,7 @@ func (s *Store) Flush() error {
 // results are needed only to recover from a crash, so an in-memory database, which does not survive a
 // crash, need not keep them.
 func (s *Store) replayFloor() uint64 {
-	if s.location.path == "" {
+	if s.location.Path == "" {
 		return s.at.entry
 	}
 	return s.saved.Load()
@@ -158,9 +158,8 @@ func (s *Store) Commit(index uint64) error {
 			if err := s.w.commit(); err != nil {
 				return s.fatal(err)
 			}
-			s.readers.publish(e.written, s.w.schema)
+			s.Queries.publish(e.written, s.w.schema)
 			s.committed = true
-			s.uncopied.Store(int64(len(s.w.dirty.chunks)))
 		}
 		s.at = e.at
 		*e = entry{results: reuse(e.results)}
@@ -173,7 +172,7 @@ func (s *Store) Commit(index uint64) error {
 			return s.fatal(errDiverged)
 		}
 		s.replayUntil = 0
-		s.replaying.Store(false)
+		s.Queries.replaying.Store(false)
 	}
 	return nil
 }
@@ -187,7 +186,6 @@ func (s *Store) Next() error {
 		if err := s.w.next(); err != nil {
 			return s.fatal(err)
 		}
-		s.countMemory()
 		s.countPages()
 	}
 	if err := s.RunChore(); err != nil {
@@ -209,12 +207,12 @@ func (s *Store) fatal(err error) error {
 	if err == nil {
 		return nil
 	}
-	s.CheckCorruption(err)
+	s.Queries.CheckCorruption(err)
 	if s.w != nil {
 		var full bool
 		if full, err = s.w.c.explain(err); full {
 			err = fmt.Errorf("the disk has no room for the SQL database: "+
-				"free some space in %s, then start the node again: %w", filepath.Dir(s.location.path), err)
+				"free some space in %s, then start the node again: %w", filepath.Dir(s.location.Path), err)
 		}
 	}
 	return fmt.Errorf("sqlite: %w", err)

@@ -69,9 +69,9 @@ func (s *Store) rerunApproved() error {
 	if exceeded.Progress().Excess.LacksRoom() {
 		if exceeded.approved {
 			// Even the reserve was too small. No transaction can end and release its Pin while apply waits here.
-			s.readers.revokePins()
+			s.Queries.revokePins()
 		}
-		if err := s.emptyWAL(); err != nil {
+		if err := s.WAL.empty(s.w); err != nil {
 			return s.fatal(err)
 		}
 	}

@@ -138,7 +138,7 @@ func (t *writtenTables) add(changes *record.SQLChanges, rules rules) {
 }
 
 // publish tells the readers about a commit. It must be called while no Reader can begin.
-func (q *readers) publish(t writtenTables, schemaChanged bool) {
+func (q *Queries) publish(t writtenTables, schemaChanged bool) {
 	if schemaChanged {
 		q.schemaChanges.Add(1)
 	}

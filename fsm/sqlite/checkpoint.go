@@ -13,6 +13,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
@@ -20,26 +21,24 @@ import (
 const (
 	// checkpointPages is how many pages the WAL grows by between background checkpoints.
 	checkpointPages = 2000
-	// restartPages is the size of the WAL at which the store makes a lull between its readers (see package lull), so
-	// that the WAL restarts. Otherwise it would grow as long as there are writes.
-	restartPages = 16000
 	// urgentPages is the size of the WAL from which new queries wait for its restart at once.
-	urgentPages = restartPages * 3 / 2
+	urgentPages = dbfile.RestartPages * 3 / 2
 	// largePages is the number of written pages from which the commit of background SQL (see Lane) counts
 	// as large. A large commit is checkpointed in the background at a throttled pace, because a checkpoint
 	// on the writing connection would delay the next log entries for too long.
 	largePages = 1000
-	// overduePages is how far the WAL may grow past restartPages while the writer waits for the background
+	// overduePages is how far the WAL may grow past dbfile.RestartPages while the writer waits for the background
 	// checkpoints of large commits.
-	overduePages = restartPages / 2
+	overduePages = dbfile.RestartPages / 2
 	// paceBytes is the number of bytes that a throttled checkpoint writes to the disk at a time.
 	paceBytes = 1 << 20
 )
 
-// checkpointer copies pages from the WAL to the database file, on its own goroutine and
-// connection.
-type checkpointer struct {
-	location location
+// WAL keeps the write-ahead log short. It copies pages to the database file on its own goroutine and connection, and
+// restarts the log in lulls between the readers. Its exported methods are safe for concurrent use.
+type WAL struct {
+	queries  *Queries
+	location dbfile.Location
 	lulls    *lull.Tracker
 	log      *slog.Logger
 	wg       sync.WaitGroup
@@ -48,36 +47,33 @@ type checkpointer struct {
 	large    atomic.Int64  // the number of large commits that are not checkpointed yet
 
 	requests chan func()
-	early    atomic.Bool // set by Store.ShareLull until the next commit
-	draining atomic.Bool // true during drainWAL
-	// demands counts the attempts to empty the WAL for lack of disk space. Each ends the lingering streams.
-	demands atomic.Uint64
+	early    atomic.Bool // set by WAL.ShareLull until the next commit
+	draining atomic.Bool // true during drain
 
 	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
 	pages    int // the size after the last commit
 	lastWake int
-	due      int // the size when the WAL first exceeded restartPages, or 0 until then
+	due      int // the size when the WAL first exceeded dbfile.RestartPages, or 0 until then
 
 	mu sync.Mutex // held during a checkpoint in the background, and during restart
 	c  *conn
 }
 
-func newCheckpointer(loc location, lulls *lull.Tracker, log *slog.Logger) *checkpointer {
+func newWAL(q *Queries, log *slog.Logger) *WAL {
 	ctx, cancel := context.WithCancel(context.Background())
-	k := &checkpointer{location: loc, lulls: lulls, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
+	k := &WAL{queries: q, location: q.location, lulls: &q.lulls, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
 	k.requests = make(chan func())
 	k.wg.Go(func() { k.run(ctx) })
 	return k
 }
 
-// afterCommit is called after each commit, with the arguments of checkpointer.committed. It asks for a restart of the
+// WillShrink reports whether work is in progress after which the WAL can return its space.
+func (k *WAL) WillShrink() bool { return k.large.Load() > 0 || k.draining.Load() }
+
+// afterCommit is called after each commit, with the arguments of WAL.committed. It asks for a restart of the
 // WAL or for a background checkpoint, if one is due.
-func (s *Store) afterCommit(pages int, large bool) {
-	k := s.checkpointer
-	if pages < k.pages { // The WAL has restarted, so the file has all earlier commits.
-		s.pages.least.Store(s.pages.used.Load())
-	}
-	s.readers.walPages.Store(int64(pages))
+func (k *WAL) afterCommit(pages int, large bool) {
+	k.queries.usage.CountWAL(int64(pages))
 	attempting := k.lulls.Request(k.committed(pages, large), pages > urgentPages)
 	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint
 	// needs two fsyncs, which delay the writes to the Raft log.
@@ -93,11 +89,11 @@ func (s *Store) afterCommit(pages int, large bool) {
 // committed is called after each commit with the number of pages in the WAL. The second argument is true if
 // the commit ends background SQL (see Lane) that has written at least largePages pages. The result reports
 // whether the WAL should restart.
-func (k *checkpointer) committed(pages int, large bool) (restart bool) {
+func (k *WAL) committed(pages int, large bool) (restart bool) {
 	if pages < k.pages {
 		k.pages, k.lastWake, k.due = 0, 0, 0 // the WAL has restarted
 	}
-	if k.due == 0 && pages > restartPages {
+	if k.due == 0 && pages > dbfile.RestartPages {
 		k.due = pages
 	}
 	overdue := k.due != 0 && k.pages-k.due > overduePages
@@ -106,11 +102,11 @@ func (k *checkpointer) committed(pages int, large bool) (restart bool) {
 	if large {
 		k.large.Add(1)
 	}
-	early := k.early.Swap(false) && pages > restartPages/2
+	early := k.early.Swap(false) && pages > dbfile.RestartPages/2
 	return overdue || (k.due != 0 || early) && k.large.Load() == 0
 }
 
-func (k *checkpointer) run(ctx context.Context) {
+func (k *WAL) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -129,7 +125,7 @@ func (k *checkpointer) run(ctx context.Context) {
 // request runs a throttled checkpoint on the background goroutine and waits for it. If the checkpoint copies
 // the whole WAL, the given callback is called with the number of pages in the WAL. The callback runs before
 // any other checkpoint.
-func (k *checkpointer) request(ctx context.Context, complete func(pages int) error) error {
+func (k *WAL) request(ctx context.Context, complete func(pages int) error) error {
 	done := make(chan error, 1)
 	select {
 	case k.requests <- func() { done <- k.checkpoint(ctx, complete) }:
@@ -141,10 +137,10 @@ func (k *checkpointer) request(ctx context.Context, complete func(pages int) err
 
 // checkpoint runs one checkpoint. If it copies the whole WAL, it invokes the callback complete, which may
 // be nil. If the store is making a lull, checkpoint waits for that first, unless ctx is done.
-func (k *checkpointer) checkpoint(ctx context.Context, complete func(pages int) error) error {
+func (k *WAL) checkpoint(ctx context.Context, complete func(pages int) error) error {
 	defer k.lulls.Leave(k.lulls.Enter(ctx, lull.Checkpoint))
-	k.location.replacing.RLock()
-	defer k.location.replacing.RUnlock()
+	k.location.Replacing.RLock()
+	defer k.location.Replacing.RUnlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	large := k.large.Load()
@@ -164,7 +160,7 @@ func (k *checkpointer) checkpoint(ctx context.Context, complete func(pages int) 
 			return err
 		}
 	}
-	if (large > 0 || complete != nil) && k.location.path != "" {
+	if (large > 0 || complete != nil) && k.location.Path != "" {
 		defer k.pace()()
 	}
 	pages, copied, err := k.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE)
@@ -177,15 +173,15 @@ func (k *checkpointer) checkpoint(ctx context.Context, complete func(pages int) 
 // pace throttles the next checkpoint, so that its fsyncs have little to write and do not stall the fsyncs
 // of the Raft log. It flushes the WAL to disk now, and flushes the database file incrementally until stop
 // is called. It ignores errors, which the checkpoint itself reports.
-func (k *checkpointer) pace() (stop func()) {
-	if wal, err := os.Open(k.location.path + "-wal"); err == nil {
+func (k *WAL) pace() (stop func()) {
+	if wal, err := os.Open(k.location.WAL()); err == nil {
 		size, _ := wal.Seek(0, io.SeekEnd)
 		for at := int64(0); at < size; at += paceBytes {
 			writeBack(wal, at+paceBytes)
 		}
 		_ = wal.Close()
 	}
-	db, err := os.Open(k.location.path)
+	db, err := os.Open(k.location.Path)
 	if err != nil {
 		return func() {}
 	}
@@ -212,7 +208,7 @@ func writeBack(f *os.File, size int64) {
 }
 
 // pause closes the connection until the next checkpoint.
-func (k *checkpointer) pause() error {
+func (k *WAL) pause() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.c == nil {
@@ -224,7 +220,7 @@ func (k *checkpointer) pause() error {
 }
 
 // close stops the goroutine. It is idempotent.
-func (k *checkpointer) close() error {
+func (k *WAL) close() error {
 	k.cancel()
 	k.wg.Wait()
 	return k.pause()

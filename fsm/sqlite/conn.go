@@ -7,6 +7,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/sqlmath"
 )
@@ -41,7 +42,7 @@ type conn struct {
 }
 
 // open connects to the database at loc. memory is the engine's limit in bytes.
-func open(loc location, memory int64) (*conn, error) {
+func open(loc dbfile.Location, memory int64) (*conn, error) {
 	scratch, name := newScratch(loc)
 	db, err := openEngine(name, memory+engine.StackSpace)
 	if err != nil {

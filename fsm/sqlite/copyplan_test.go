@@ -30,7 +30,7 @@ func (r *crampedReplica) restart(from snapshot) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	disk.SetDebt(s.Uncopied)
+	disk.SetDebt(s.Usage.Uncopied)
 	r.Store, r.Runner = s, s.Runner()
 	r.restore(from)
 }
@@ -47,7 +47,7 @@ func (r *crampedReplica) freeze() *sqlite.Frozen {
 // compact takes a snapshot that has room for the given bytes beyond the debt, and returns the number of full chunks
 // that it has rewritten.
 func (r *crampedReplica) compact(t *testing.T, room int64) (s snapshot, rewritten int) {
-	r.free = space.ForEntries + r.Uncopied() + room
+	r.free = space.ForEntries + r.Usage.Uncopied() + room
 	before := names(t, r.path+".snapshot")
 	s = r.persist(r.freeze())
 	s.index, s.offset = r.index, r.offset
@@ -68,7 +68,7 @@ func TestCopyIsCompactedInSteps(t *testing.T) {
 	last := plain
 	for range 4 {
 		r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 3 = 0 AND id <= 4000"))
-		owed := r.Uncopied()
+		owed := r.Usage.Uncopied()
 		s, rewritten := r.compact(t, 0)
 		if grown := int64(s.size() - last.size()); rewritten > 0 || grown > owed || grown < owed/2 {
 			t.Fatalf("for a debt of %d bytes, %d chunks were rewritten and %d bytes added", owed, rewritten, grown)
@@ -82,8 +82,8 @@ func TestCopyIsCompactedInSteps(t *testing.T) {
 			t.Fatalf("%d chunks were rewritten with room for one", rewritten)
 		}
 	}
-	if last.size() != plain.size() || r.Waste() != 0 || r.Uncopied() != 0 {
-		t.Errorf("the copy has %d bytes, want %d; waste %d, debt %d", last.size(), plain.size(), r.Waste(), r.Uncopied())
+	if last.size() != plain.size() || r.Usage.Copy.Waste() != 0 || r.Usage.Uncopied() != 0 {
+		t.Errorf("the copy has %d bytes, want %d; waste %d, debt %d", last.size(), plain.size(), r.Usage.Copy.Waste(), r.Usage.Uncopied())
 	}
 	r.wantCopy(t, last)
 }
@@ -124,14 +124,14 @@ func TestCopyThatCannotFinishWritesNothing(t *testing.T) {
 	r := newCrampedReplica(t)
 	before, _ := r.compact(t, 0)
 	r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 2 = 0"))
-	owed := r.Uncopied()
+	owed := r.Usage.Uncopied()
 	r.free = space.Floor + 6<<20
 	z := r.freeze()
 	if err := errors.Join(z.Encode(func([]byte) error { return nil }), z.Release()); !space.Lacking(err) {
 		t.Fatalf("the snapshot returned %v", err)
 	}
 	r.expectAllocated(".snapshot", int64(before.size())+100_000)
-	if got := r.Uncopied(); got != owed {
+	if got := r.Usage.Uncopied(); got != owed {
 		t.Errorf("the debt has changed from %d to %d bytes", owed, got)
 	}
 }

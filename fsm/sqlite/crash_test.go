@@ -105,12 +105,12 @@ func (r *replica) applyStepwise(at func(stage string), records ...[]byte) []reco
 func (want *recording) recover(t *testing.T, dir string) {
 	r := newReplica(t, dir)
 	local := r.restore(want.snapshot)
-	t.Logf("own file: %v, replaying: %v", local, r.Replaying())
+	t.Logf("own file: %v, replaying: %v", local, r.Queries.Replaying())
 	// checkState compares the database with the state that was recorded after n entries. It does nothing
 	// while the database file still contains entries that the replay has not reached.
 	checkState := func(n int) {
 		t.Helper()
-		if !r.Replaying() {
+		if !r.Queries.Replaying() {
 			if r.digest() != want.sums[n-1] {
 				t.Fatalf("the state differs after %d entries", n)
 			}
@@ -128,7 +128,7 @@ func (want *recording) recover(t *testing.T, dir string) {
 		}
 		checkState(i + 1)
 	}
-	if r.Replaying() {
+	if r.Queries.Replaying() {
 		t.Error("it is ahead after the whole log")
 	}
 	checkIntegrity(t, r.path)

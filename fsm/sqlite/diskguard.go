@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -71,7 +72,7 @@ func (g *diskGuard) allows(bytes int, write bool) bool {
 // will enlarge the database file.
 func (g *diskGuard) checkSpace() *fault.Error {
 	w := g.w
-	if w.location.space == nil || w.location.path == "" {
+	if w.usage.Space == nil || w.location.Path == "" {
 		return nil
 	}
 	g.noteWAL()
@@ -86,23 +87,23 @@ func (g *diskGuard) checkSpace() *fault.Error {
 // noteWAL sets g.walBytes at the first check.
 func (g *diskGuard) noteWAL() {
 	if g.walBytes == 0 {
-		g.walBytes = sizeOnDisk(g.w.location.path + "-wal")
+		g.walBytes = g.w.usage.WALBytes()
 	}
 }
 
 // checkpointBytes returns the disk space that a checkpoint adds to the database file if the transaction commits.
 func (w *writer) checkpointBytes() int64 {
-	return max(w.c.host.UsedPages()*pageSize-sizeOnDisk(w.location.path), w.filledHoles())
+	return max(w.c.host.UsedPages()*pageSize-dbfile.SizeOnDisk(w.location.Path), w.filledHoles())
 }
 
 // findRoom returns an error unless the given bytes fit. A statement that frees space may use the node's reserve, and so
 // may a statement whose commit is in the log. Other statements wait while the node frees space. The commit ends that
 // wait, because the node can take no snapshot while apply waits for the Lane.
 func (g *diskGuard) findRoom(bytes int64) error {
-	disk, uncommitted := g.w.location.space, g.lane.queries
+	disk, uncommitted := g.w.usage.Space, g.lane.queries
 	if !g.lane.approved && !record.FreesSpace(g.step.Exec) {
 		// The debt already includes the growth of the file for earlier commits.
-		earlier := max(g.w.growth.usedAtStart*pageSize-sizeOnDisk(g.w.location.path), 0)
+		earlier := max(g.w.growth.usedAtStart*pageSize-dbfile.SizeOnDisk(g.w.location.Path), 0)
 		own := max(bytes-earlier, checkedBytes)
 		// An oversized WAL gives way before the cleaner is asked, and any other WAL only as a last resort.
 		if err := disk.Check(own, false); err == nil || g.walBytes > busyWALBytes && g.shouldStartOver() {
@@ -121,7 +122,7 @@ func (g *diskGuard) findRoom(bytes int64) error {
 // long WAL. Once the commit is in the log, Store.rerunApproved empties the WAL instead.
 func (g *diskGuard) shouldStartOver() bool {
 	worthwhile := g.walBytes > busyWALBytes || g.walBytes > max(minDrainedBytes, g.total/maxDrainCost)
-	if g.w.location.volume != nil { // The WAL takes no space on the disk of the data directory.
+	if g.w.usage.HasVolume() { // The WAL takes no space on the disk of the data directory.
 		worthwhile = g.volumeFull && g.walBytes > 2*volumeStep
 	}
 	return worthwhile && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
@@ -131,8 +132,8 @@ func (g *diskGuard) shouldStartOver() bool {
 // rolled back. Truncating is safe, because the writer holds SQLite's write lock, and readers use only
 // committed frames.
 func (g *diskGuard) shrinkWAL() error {
-	wal := g.w.location.path + "-wal"
-	if g.walBytes == 0 || sizeOnDisk(wal) <= g.walBytes {
+	wal := g.w.location.WAL()
+	if g.walBytes == 0 || dbfile.SizeOnDisk(wal) <= g.walBytes {
 		return nil
 	}
 	return os.Truncate(wal, g.walBytes)
@@ -141,7 +142,7 @@ func (g *diskGuard) shrinkWAL() error {
 // trimWAL frees the space that XFS has reserved after the end of the WAL. The writer must hold SQLite's write lock, so
 // that the file does not grow meanwhile.
 func (w *writer) trimWAL() {
-	wal := w.location.path + "-wal"
+	wal := w.location.WAL()
 	info, err := os.Stat(wal)
 	if err != nil {
 		return
@@ -149,25 +150,6 @@ func (w *writer) trimWAL() {
 	if allocated, _ := durable.Allocated(info); allocated > info.Size()+idleWALBytes {
 		_ = os.Truncate(wal, info.Size()) // After a failure, the space merely counts as used.
 	}
-}
-
-// sizeOnDisk returns the size of a file, or 0 if that is unknown.
-func sizeOnDisk(path string) int64 {
-	info, err := os.Stat(path)
-	if err != nil {
-		return 0
-	}
-	return info.Size()
-}
-
-// allocatedOnDisk returns the disk space of a file, or 0 if that is unknown.
-func allocatedOnDisk(path string) int64 {
-	info, err := os.Stat(path)
-	if err != nil {
-		return 0
-	}
-	allocated, _ := durable.Allocated(info)
-	return allocated
 }
 
 // guarded calls run, which executes step, under the session's diskGuard. If the disk fills up, it rolls the
@@ -206,7 +188,7 @@ func (e *Excess) LacksRoom() bool {
 // which have no disk space allocated yet. A file on a compressing file system appears to have more holes
 // than it does, so the estimate is capped at the number of bytes that the transaction has added.
 func (w *writer) filledHoles() int64 {
-	info, err := os.Stat(w.location.path)
+	info, err := os.Stat(w.location.Path)
 	if err != nil {
 		return 0
 	}

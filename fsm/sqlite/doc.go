@@ -32,19 +32,20 @@
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
-//	reader.go, query.go, stream.go, linger.go    queries, concurrent with writes
+//	reader.go, query.go, stream.go, linger.go    the type Queries, which reads concurrently with writes
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	basis.go                                     what the result of a live query depends on
-//	readercache.go, memory.go                    the memory of read connections, and of the writer
+//	readercache.go                               the memory of read connections
 //	frozen.go, restore.go, digest.go             snapshots and checksums
-//	dirtypages.go, debt.go                       what the next snapshot has to copy, and the space that it needs
-//	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
+//	dirtypages.go                                what the next snapshot has to copy
+//	volume.go                                    writing to a small disk that holds only the database
+//	checkpoint.go                                the type WAL, and its checkpoints
 //	restart.go                                   restarting the WAL although its readers overlap
 //	filekind.go, reclaim.go, trimmer.go          returning free space to the file system
 //
-// Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile copies
-// the database file for snapshots, and handles its free list. Package lull tracks the users of the WAL, and package
-// watch the changed tables. Only package engine reaches into SQLite's private memory.
+// Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile measures
+// the database and its disk, copies the file for snapshots, and handles its free list. Package lull tracks the users of
+// the WAL, and package watch the changed tables. Only package engine reaches into SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //

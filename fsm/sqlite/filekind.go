@@ -36,11 +36,11 @@ func (s *Store) FollowFormat(format uint64) error {
 	if s.at.entry != 0 || !s.writerIsFree() {
 		return nil
 	}
-	s.location.shrinking = rulesOf(format).shrinkingFile
-	if s.w == nil || s.w.shrinks() == s.location.shrinking {
+	s.shrinking = rulesOf(format).shrinkingFile
+	if s.w == nil || s.w.shrinks() == s.shrinking {
 		return nil
 	}
-	return s.fatal(s.replaceDatabase(s.location.remove))
+	return s.fatal(s.replaceDatabase(s.location.Remove))
 }
 
 // writerIsFree reports whether the writing connection is available: no SQL is running on it in the
@@ -57,40 +57,40 @@ func (w *writer) shrinks() bool { return w.c.host.Shrinking }
 // whether it has done so. If the copy fails, it logs the reason and keeps the plain file. It is not atomic,
 // and must be called only at the end of a restore that creates a new cluster.
 func (s *Store) Convert(ctx context.Context) (converted bool, err error) {
-	if s.at.entry == 0 || s.location.path == "" || s.w.shrinks() {
+	if s.at.entry == 0 || s.location.Path == "" || s.w.shrinks() {
 		return false, nil
 	}
-	target := location{path: s.location.path + restoreSuffix}
+	target := dbfile.Location{Path: s.location.Path + dbfile.RestoreSuffix}
 	err = s.replaceDatabase(func() error {
 		if err := copyAsShrinking(ctx, s.location, target); err != nil {
 			s.log.Warn("the SQL database is restored, but cannot be converted to a file that shrinks", "error", err)
-			return cmp.Or(ctx.Err(), target.remove())
+			return cmp.Or(ctx.Err(), target.Remove())
 		}
-		if err := s.location.remove(); err != nil {
+		if err := s.location.Remove(); err != nil {
 			return err
 		}
 		converted = true
-		return os.Rename(target.path, s.location.path)
+		return os.Rename(target.Path, s.location.Path)
 	})
 	s.replayUntil = 0
-	s.replaying.Store(false)
+	s.Queries.replaying.Store(false)
 	return converted, s.fatal(err)
 }
 
 // copyAsShrinking copies a database to a new file that uses incremental auto-vacuum, and verifies the copy.
-func copyAsShrinking(ctx context.Context, from, to location) error {
+func copyAsShrinking(ctx context.Context, from, to dbfile.Location) error {
 	var schema []schemaRow
 	err := unrestricted(ctx, from, func(c *conn) (err error) {
 		if schema, err = c.schemaRows(); err != nil {
 			return err
 		}
 		// Unlike VACUUM, VACUUM INTO preserves all row ids.
-		return c.db.Exec(sqlShrinking + "; VACUUM INTO " + sqlite3.Quote(fileURI(to.path, nil)))
+		return c.db.Exec(sqlShrinking + "; VACUUM INTO " + sqlite3.Quote(dbfile.URI(to.Path, nil)))
 	})
 	if err != nil {
 		return err
 	}
-	if err := writeChecksums(to.path); err != nil {
+	if err := writeChecksums(to.Path); err != nil {
 		return err
 	}
 	if err := unrestricted(ctx, to, func(c *conn) error { return c.restoreSchemaRows(schema) }); err != nil {
@@ -107,7 +107,7 @@ func copyAsShrinking(ctx context.Context, from, to location) error {
 }
 
 // unrestricted calls fn with a connection that lacks the restrictions for the statements of clients.
-func unrestricted(ctx context.Context, loc location, fn func(*conn) error) error {
+func unrestricted(ctx context.Context, loc dbfile.Location, fn func(*conn) error) error {
 	space, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func unrestricted(ctx context.Context, loc location, fn func(*conn) error) error
 	return errors.Join(err, c.abandon())
 }
 
-func digestOfFile(ctx context.Context, loc location) (uint64, error) {
+func digestOfFile(ctx context.Context, loc dbfile.Location) (uint64, error) {
 	d := xxhash.New()
 	err := unrestricted(ctx, loc, func(c *conn) error {
 		z := &Frozen{view: &Reader{c: c}}

@@ -66,29 +66,20 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 		return z, nil
 	}
 	var err error
-	if z.view, err = s.view(!files); err != nil {
+	if z.view, err = s.Queries.view(!files); err != nil {
 		return nil, s.fatal(err)
 	}
-	if !files || s.location.path == "" {
+	if !files || s.location.Path == "" {
 		return z, nil
 	}
-	if z.image, err = dbfile.OpenImage(s.location.path); err != nil {
+	if z.image, err = dbfile.OpenImage(s.location.Path); err != nil {
 		z.view.Close()
 		return nil, s.fatal(err)
 	}
-	s.w.dirty.handOver(s.copy, z.image)
-	s.uncopied.Store(0)
-	s.pages.written.Store(0)
+	s.w.dirty.handOver(s.Usage.Copy, z.image)
+	s.Usage.CountDirty(0, 0)
 	return z, nil
 }
-
-// SnapshotCost returns an upper bound of the bytes that the next snapshot writes. It is safe
-// for concurrent use.
-func (s *Store) SnapshotCost() int64 { return s.uncopied.Load() * dbfile.ChunkBytes }
-
-// CopiedSize returns the approximate size of the database at the last snapshot, or 0 for an
-// in-memory database. It is safe for concurrent use.
-func (s *Store) CopiedSize() int64 { return s.copy.Size() }
 
 // Release ends the read transaction and closes the files. It must be called once.
 func (z *Frozen) Release() error {
@@ -116,8 +107,8 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 		return z.encodePages(emit)
 	}
 	var err error
-	if z.files, err = z.s.copy.Update(z.image, z.CopyPolicy); err != nil {
-		z.s.CheckCorruption(err)
+	if z.files, err = z.s.Usage.Copy.Update(z.image, z.CopyPolicy); err != nil {
+		z.s.Queries.CheckCorruption(err)
 		return fmt.Errorf("sqlite: copy the database: %w", err)
 	}
 	size := uint64(z.image.Size())
@@ -150,13 +141,13 @@ func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 
 // encodePages passes the pages of an in-memory database to emit.
 func (z *Frozen) encodePages(emit func(block []byte) error) error {
-	name := "/" + z.s.location.memory + "-copy"
+	name := "/" + z.s.location.Memory + "-copy"
 	f, _, err := vfs.Find("mvcc").Open(name, vfs.OPEN_MAIN_DB|vfs.OPEN_READWRITE|vfs.OPEN_CREATE)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := z.view.c.db.Backup("main", fileURI(name, url.Values{"vfs": {"mvcc"}})); err != nil {
+	if err := z.view.c.db.Backup("main", dbfile.URI(name, url.Values{"vfs": {"mvcc"}})); err != nil {
 		return err
 	}
 	size, err := f.Size()

@@ -138,7 +138,7 @@ func (r *replica) must(records ...[]byte) []record.Result {
 
 // validate validates a statement for the log.
 func (r *replica) validate(s record.SQLStatement) error {
-	return r.Validate(r.t.Context(), &record.SQLExec{Statements: []record.SQLStatement{s}}, sqlite.Allowed{})
+	return r.Queries.Validate(r.t.Context(), &record.SQLExec{Statements: []record.SQLStatement{s}}, sqlite.Allowed{})
 }
 
 // rows applies a statement and formats its rows.

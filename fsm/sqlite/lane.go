@@ -50,8 +50,8 @@ type Lane struct {
 	slowRequest bool // true for a single request that is too slow for apply; false for a client's transaction
 	approved    bool // true if the steps run without cost limits
 
-	readers       *readers
-	checkpointer  *checkpointer   // nil until the lane is started
+	readers       *Queries
+	wal           *WAL            // nil until the lane is started
 	ctx           context.Context // canceled when the lane is closed
 	cancel        context.CancelFunc
 	queries       context.Context // the context of queries; canceled as soon as a commit begins
@@ -95,7 +95,7 @@ type Excess struct {
 	Result record.Result // the result that refuses the step for exceeding the limit
 }
 
-func newLane(readers *readers, steps []Step) *Lane {
+func newLane(readers *Queries, steps []Step) *Lane {
 	l := &Lane{
 		readers: readers, steps: slices.Clone(steps),
 		session: make(chan *session, 1), changed: make(chan struct{}),
@@ -228,10 +228,10 @@ func (l *Lane) failure() error {
 }
 
 // start starts the goroutine, which takes w over.
-func (l *Lane) start(w *writer, k *checkpointer) {
+func (l *Lane) start(w *writer, k *WAL) {
 	s := new(session)
 	s.begin(w, l)
-	l.checkpointer, l.done = k, make(chan struct{})
+	l.wal, l.done = k, make(chan struct{})
 	go func() {
 		defer close(l.done)
 		// The WAL cannot restart within a transaction, so a lull for which queries are waiting comes first. A
@@ -316,7 +316,7 @@ func (l *Lane) startOver(s *session, n int) (o Outcome, err error) {
 	}
 	s.begin(s.w, l)
 	s.guard.startedOver = true
-	err = l.checkpointer.drainWAL(l.queries, s.w)
+	err = l.wal.drain(l.queries, s.w)
 	for i := 0; i <= n && err == nil && o.Excess == nil && l.ctx.Err() == nil; i++ {
 		o, err = l.runStep(s, i)
 	}

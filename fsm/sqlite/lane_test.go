@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/space"
 )
@@ -133,7 +134,7 @@ func TestReconnectBesideAnotherConnection(t *testing.T) {
 		}
 		connected := make(chan error)
 		go func() { connected <- s.w.connect() }()
-		reader, err := openPooledReader(s.location)
+		reader, err := s.Queries.openPooledReader()
 		if err := errors.Join(err, <-connected); err != nil {
 			t.Fatal(err)
 		}
@@ -148,11 +149,11 @@ func TestReconnectBesideAnotherConnection(t *testing.T) {
 func TestLanesRestartWAL(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ step, from, to int }{
-		{largePages - 1, restartPages, restartPages + largePages},
-		{largePages, restartPages + overduePages, restartPages + overduePages + 3*largePages},
-		{2 * restartPages, 4 * restartPages, 6 * restartPages},
+		{largePages - 1, dbfile.RestartPages, dbfile.RestartPages + largePages},
+		{largePages, dbfile.RestartPages + overduePages, dbfile.RestartPages + overduePages + 3*largePages},
+		{2 * dbfile.RestartPages, 4 * dbfile.RestartPages, 6 * dbfile.RestartPages},
 	} {
-		k, pages := &checkpointer{}, tt.step // This checkpointer never runs a background checkpoint.
+		k, pages := &WAL{}, tt.step // This checkpointer never runs a background checkpoint.
 		for ; pages <= tt.to && !k.committed(pages, tt.step >= largePages); pages += tt.step {
 		}
 		if pages <= tt.from || pages > tt.to {
@@ -172,8 +173,8 @@ func TestLargeCommitIsCheckpointed(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if info, err := os.Stat(s.location.path); err != nil || info.Size() < 5_000_000 || s.checkpointer.large.Load() != 0 {
-			t.Errorf("%+v, %v; %d commits are left", info, err, s.checkpointer.large.Load())
+		if info, err := os.Stat(s.location.Path); err != nil || info.Size() < 5_000_000 || s.WAL.large.Load() != 0 {
+			t.Errorf("%+v, %v; %d commits are left", info, err, s.WAL.large.Load())
 		}
 	})
 }

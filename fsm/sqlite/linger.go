@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -25,7 +26,7 @@ var (
 
 // Linger blocks until the store needs something that r holds, and returns the reason. The caller must then end the
 // stream of r. If ctx ends first, Linger returns nil. It may be called concurrently with Stream and Close.
-func (s *Store) Linger(ctx context.Context, r *Reader) error {
+func (q *Queries) Linger(ctx context.Context, r *Reader) error {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -35,9 +36,9 @@ func (s *Store) Linger(ctx context.Context, r *Reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	reason := make(chan error, 1)
-	watch.Go(func() { reason <- s.watchVersion(ctx, r) })
+	watch.Go(func() { reason <- q.watchVersion(ctx, r) })
 	select {
-	case s.readers.lingering <- r:
+	case q.lingering <- r:
 		return errPlaceNeeded
 	case err := <-reason:
 		return err
@@ -45,13 +46,13 @@ func (s *Store) Linger(ctx context.Context, r *Reader) error {
 }
 
 // watchVersion returns an error as soon as r must give up its version of the database, or nil when ctx ends.
-func (s *Store) watchVersion(ctx context.Context, r *Reader) error {
-	demands := s.checkpointer.demands.Load()
+func (q *Queries) watchVersion(ctx context.Context, r *Reader) error {
+	demands := q.demands.Load()
 	for ok := true; ok; ok = task.Sleep(ctx, lingerPoll) {
 		switch {
-		case s.readers.replaced(r.generation):
+		case q.replaced(r.generation):
 			return errReplaced
-		case s.checkpointer.demands.Load() != demands, s.needsSpaceOf(r):
+		case q.demands.Load() != demands, q.needsSpaceOf(r):
 			return errSpaceNeeded
 		}
 	}
@@ -59,28 +60,19 @@ func (s *Store) watchVersion(ctx context.Context, r *Reader) error {
 }
 
 // needsSpaceOf reports whether r may keep the store from returning disk space that is needed.
-func (s *Store) needsSpaceOf(r *Reader) bool {
-	if s.readers.walPages.Load() > maxPinnedPages || s.AwaitsVolume() {
+func (q *Queries) needsSpaceOf(r *Reader) bool {
+	if q.usage.WALPages() > dbfile.MaxPinnedPages || q.usage.AwaitsVolume.Load() {
 		return true
 	}
-	if !s.diskIsShort() {
+	if !q.usage.DiskIsShort() {
 		return false
 	}
-	path := s.location.path
-	unused := min(sizeOnDisk(path), allocatedOnDisk(path)) - s.UsedBytes()
-	return s.WALBytes() > idleWALBytes || unused >= minFreePages*pageSize || r.scratchBytes.Load() > idleWALBytes
-}
-
-// diskIsShort reports whether the disk that holds the database file is nearly full.
-func (s *Store) diskIsShort() bool {
-	if s.HasVolume() {
-		return s.volumeIsTight(0)
-	}
-	return s.location.path != "" && s.location.space.NeedsCleanup()
+	return q.usage.WALBytes() > idleWALBytes || q.usage.UnusedBytes() >= minFreePages*pageSize ||
+		r.scratchBytes.Load() > idleWALBytes
 }
 
 // awaitConnection waits until another query may run. If none may, it ends one lingering stream.
-func (q *readers) awaitConnection(ctx context.Context) error {
+func (q *Queries) awaitConnection(ctx context.Context) error {
 	select {
 	case q.running <- struct{}{}:
 		return nil

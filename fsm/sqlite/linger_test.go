@@ -43,7 +43,7 @@ func newLingerReplica(t *testing.T, cfg sqlite.Config) *replica {
 // streamQuery streams a query, and calls flush after each row.
 func (r *replica) streamQuery(query string, flush func(context.Context, *sqlite.Reader) error) error {
 	ctx := r.t.Context()
-	reader, err := r.Reader(ctx)
+	reader, err := r.Queries.Reader(ctx)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (p pausedStream) want(t *testing.T, reason string) {
 func TestLingeringStreamYieldsItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLingerReplica(t, sqlite.Config{})
-		first, second := r.pause(manyRows, r.Linger), r.pause(manyRows, r.Linger)
+		first, second := r.pause(manyRows, r.Queries.Linger), r.pause(manyRows, r.Queries.Linger)
 		for range 14 {
 			r.pause(manyRows, pauseWithinTimeout)
 		}
@@ -117,7 +117,7 @@ func TestLingeringStreamYieldsItsPlace(t *testing.T) {
 func TestLingeringStreamYieldsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLingerReplica(t, sqlite.Config{Readers: 2})
-		first, second := r.pause(manyRows, r.Linger), r.pause(manyRows, r.Linger)
+		first, second := r.pause(manyRows, r.Queries.Linger), r.pause(manyRows, r.Queries.Linger)
 		r.pause("SELECT 1", pauseWithinTimeout)
 		first.want(t, "its place")
 		second.want(t, "")
@@ -135,7 +135,7 @@ func TestLingeringStreamYieldsToSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newLingerReplica(t, sqlite.Config{})
-				stream := r.pause(manyRows, r.Linger)
+				stream := r.pause(manyRows, r.Queries.Linger)
 				r.must(sql("INSERT INTO t VALUES (1)"))
 				taken := r.snapshot()
 				stream.want(t, "")
@@ -186,7 +186,7 @@ func TestLingeringStreamYieldsDiskSpace(t *testing.T) {
 				r := newLingerReplica(t, cfg)
 				r.must(sql(fillTable))
 				r.reclaimAll()
-				stream := r.pause(c.query, r.Linger)
+				stream := r.pause(c.query, r.Queries.Linger)
 				if c.write != "" {
 					r.must(sql(c.write))
 				}

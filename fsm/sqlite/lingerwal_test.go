@@ -7,17 +7,19 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
 // TestLingeringStreamYieldsWAL covers the needs for the WAL that arise although the disk is not nearly full.
 func TestLingeringStreamYieldsWAL(t *testing.T) {
 	for name, need := range map[string]func(context.Context, *Store) error{
-		"a committed statement lacks room": func(_ context.Context, s *Store) error { return s.emptyWAL() },
+		"a committed statement lacks room": func(_ context.Context, s *Store) error { return s.WAL.empty(s.w) },
 		"a statement starts over": func(ctx context.Context, s *Store) error {
-			return s.checkpointer.drainWAL(ctx, s.w)
+			return s.WAL.drain(ctx, s.w)
 		},
 		"the WAL is too long": func(_ context.Context, s *Store) error {
-			s.readers.walPages.Store(maxPinnedPages + 1)
+			s.Usage.CountWAL(dbfile.MaxPinnedPages + 1)
 			return nil
 		},
 	} {
@@ -30,13 +32,13 @@ func TestLingeringStreamYieldsWAL(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer s.Close()
-				r, err := s.Reader(ctx)
+				r, err := s.Queries.Reader(ctx)
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer r.Close()
 				reason := make(chan error)
-				go func() { reason <- s.Linger(ctx, r) }()
+				go func() { reason <- s.Queries.Linger(ctx, r) }()
 				synctest.Wait()
 				if err := need(ctx, s); err != nil {
 					t.Error(err)

@@ -77,7 +77,7 @@ func isExempt(limits record.SQLLimits, sql []byte) bool {
 func (w *writer) exempt(left *budget) (restore func()) {
 	c, steps := w.c, left.steps
 	left.setSteps(endlessSteps)
-	if w.location.path == "" {
+	if w.location.Path == "" {
 		return func() { left.setSteps(steps) }
 	}
 	restoreGrowth, unlimited := w.growth.exempt(), c.scratch.unlimited

@@ -13,14 +13,9 @@ import (
 // connection.
 const maxPins = 256
 
-// pinMargin is the free disk space, on top of the node's reserve, that is required to keep old database
-// versions readable for transactions (see Pin). The WAL cannot restart while such versions are kept, so it
-// keeps growing. With less free space, the versions are released.
-const pinMargin = 32 << 20
-
 // Pin keeps a version of the database readable after later commits. It is safe for concurrent use.
 type Pin struct {
-	readers *readers
+	readers *Queries
 	reader  chan *Reader // holds the reader while no query uses it
 	refs    atomic.Int64
 }
@@ -28,7 +23,7 @@ type Pin struct {
 // Pin pins the last committed version of the database, or returns nil if this node cannot keep that
 // version. The caller owns one reference. Pin must be called by the applying goroutine.
 func (s *Store) Pin() *Pin {
-	q := s.readers
+	q := s.Queries
 	q.mu.Lock()
 	pins := len(q.pins)
 	q.mu.Unlock()
@@ -54,19 +49,8 @@ func (s *Store) Pin() *Pin {
 	return p
 }
 
-// PinsFillDisk reports whether all Pins should be released to save disk space, because the WAL keeps
-// growing while any Pin exists. The result is true if the WAL is too long, or if it leaves so little disk
-// space that the node is about to refuse all writes.
-func (s *Store) PinsFillDisk() bool {
-	pages := s.readers.walPages.Load()
-	if s.HasVolume() {
-		return pages > maxPinnedPages || s.walCrowdsVolume(pages)
-	}
-	return pages > maxPinnedPages || pages > restartPages && s.location.space.Check(pinMargin, false) != nil
-}
-
 // revokePins gives up the version of every Pin that no query is using. Later queries of those Pins get ErrOutdated.
-func (q *readers) revokePins() {
+func (q *Queries) revokePins() {
 	q.mu.Lock()
 	pins := maps.Clone(q.pins)
 	q.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 
 // query runs one query and formats its rows.
 func (r *replica) query(ctx context.Context, text string, params ...any) (string, error) {
-	q, err := r.Reader(ctx)
+	q, err := r.Queries.Reader(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -91,7 +91,7 @@ func TestQueryIsolation(t *testing.T) {
 	eachLocation(t, func(t *testing.T, dir string) {
 		r := newReplicaWithTable(t, dir)
 		r.must(sql("INSERT INTO t(v) VALUES (1), (2)"))
-		q, err := r.Reader(t.Context())
+		q, err := r.Queries.Reader(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,7 +126,7 @@ func TestQueryDuringWrites(t *testing.T) {
 		for range 8 {
 			wg.Go(func() {
 				for !done.Load() {
-					q, err := r.Reader(t.Context())
+					q, err := r.Queries.Reader(t.Context())
 					if err != nil {
 						t.Error(err)
 						return
@@ -261,14 +261,14 @@ func TestQueryDuringRestore(t *testing.T) {
 		old.must(sql("INSERT INTO t(v) VALUES ('old')"))
 		other.must(sql("INSERT INTO t(v) VALUES ('new')"))
 		other.must(sql("CREATE TABLE another(x)"))
-		q, err := old.Reader(t.Context())
+		q, err := old.Queries.Reader(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := q.Begin(startTime); err != nil {
 			t.Fatal(err)
 		}
-		late, err := old.Reader(t.Context())
+		late, err := old.Queries.Reader(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -299,7 +299,7 @@ func TestQueryConcurrency(t *testing.T) {
 	defer cancel()
 	for {
 		short, stop := context.WithTimeout(ctx, 100*time.Millisecond)
-		q, err := r.Reader(short)
+		q, err := r.Queries.Reader(short)
 		stop()
 		if err != nil {
 			break
@@ -410,7 +410,7 @@ func BenchmarkQuery(b *testing.B) {
 		q := stmt("SELECT id, v FROM t WHERE id = ?", 1)
 		for i := 1; pb.Next(); i++ {
 			q.Params[0].Int = int64(i%100000 + 1)
-			c, err := r.Reader(b.Context())
+			c, err := r.Queries.Reader(b.Context())
 			if err == nil {
 				err = c.Begin(startTime)
 			}

@@ -54,7 +54,7 @@ func TestColumnNamesNeverChange(t *testing.T) {
 	written, err := w.runner.Exec(&w.change, 1, execStep(sql).Exec)
 	w.must(err)
 	w.end(1)
-	r, err := w.view(true)
+	r, err := w.Queries.view(true)
 	w.must(err)
 	defer r.Close()
 	read, err := r.Query(t.Context(), &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
@@ -24,16 +25,21 @@ const (
 	readerSpace = readerMemory + 2*maxPageCache
 )
 
-// readers is the pool of connections for queries.
-type readers struct {
-	location location
+// Queries is the pool of connections that read the database. It is safe for concurrent use.
+type Queries struct {
+	location dbfile.Location
+	usage    *dbfile.Usage
 	running  chan struct{} // semaphore of running queries
 
-	lulls lull.Tracker
+	lulls     lull.Tracker
+	validated validated
+	replaying atomic.Bool // see Replaying
+	corrupted atomic.Bool // see CheckCorruption
+	// demands counts the attempts to empty the WAL for lack of disk space. Each ends the lingering streams.
+	demands atomic.Uint64
 
-	streams  chan struct{} // semaphore of streaming queries
-	walPages atomic.Int64  // pages in the WAL
-	// lingering offers the Readers that are in Store.Linger. It has no buffer, and receiving a Reader ends its stream.
+	streams chan struct{} // semaphore of streaming queries
+	// lingering offers the Readers that are in Queries.Linger. It has no buffer, and receiving a Reader ends its stream.
 	lingering chan *Reader
 	// schemaChanges counts the commits that have changed the schema or the statistics of the planner.
 	schemaChanges atomic.Uint64
@@ -49,10 +55,11 @@ type readers struct {
 	closed     bool
 }
 
-func newReaders(loc location, limit int) *readers {
+func newQueries(loc dbfile.Location, usage *dbfile.Usage, limit int) *Queries {
 	limit = readersWithin(addressLimit(), limit)
-	return &readers{
+	return &Queries{
 		location:   loc,
+		usage:      usage,
 		running:    make(chan struct{}, limit),
 		streams:    make(chan struct{}, MaxStreams),
 		lingering:  make(chan *Reader),
@@ -62,9 +69,9 @@ func newReaders(loc location, limit int) *readers {
 }
 
 // Reader is a connection that sees the database as it was at one moment. It is used by
-// one goroutine, from Store.Reader to Close.
+// one goroutine, from Queries.Reader to Close.
 type Reader struct {
-	readers    *readers
+	readers    *Queries
 	c          *conn
 	use        *lull.Use
 	generation int
@@ -87,8 +94,7 @@ type Reader struct {
 
 // Reader returns a connection for a query. It blocks while too many queries are running, and during the
 // checkpoint that restarts the WAL. The query of a client should call YieldQuery first.
-func (s *Store) Reader(ctx context.Context) (*Reader, error) {
-	q := s.readers
+func (q *Queries) Reader(ctx context.Context) (*Reader, error) {
 	if err := q.awaitConnection(ctx); err != nil {
 		return nil, err
 	}
@@ -101,14 +107,29 @@ func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 }
 
 // Running returns the number of running queries.
-func (s *Store) Running() int { return len(s.readers.running) }
+func (q *Queries) Running() int { return len(q.running) }
+
+// Replaying reports whether the database is ahead of the other stores, as after a crash.
+// It must not be read until the log was replayed or a snapshot restored.
+func (q *Queries) Replaying() bool { return q.replaying.Load() }
+
+// CheckCorruption reports whether err means that the database file is corrupt. If so, the node
+// must stop: Store.Close quarantines the file, and the next start restores the database from a
+// snapshot and the log.
+func (q *Queries) CheckCorruption(err error) (corrupted bool) {
+	if !IsCorruption(err) {
+		return false
+	}
+	q.corrupted.Store(true)
+	return true
+}
 
 // view returns a Reader of the current database for internal use. It must be called by the applying
 // goroutine, or while that goroutine is locked out. If compiles is set, the Reader is ready for statements.
 // Otherwise it only keeps the pages of this version, and does not load the schema.
-func (s *Store) view(compiles bool) (*Reader, error) {
+func (q *Queries) view(compiles bool) (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
-		r := s.readers.internalReader(lull.View)
+		r := q.internalReader(lull.View)
 		err := r.connect()
 		if err == nil {
 			err = r.Begin(0)
@@ -132,7 +153,7 @@ func (s *Store) view(compiles bool) (*Reader, error) {
 }
 
 // internalReader returns a Reader without a connection, which does not count as a running query. It never blocks.
-func (q *readers) internalReader(kind lull.Kind) *Reader {
+func (q *Queries) internalReader(kind lull.Kind) *Reader {
 	return &Reader{readers: q, internal: true, use: q.lulls.Enter(context.Background(), kind)}
 }
 
@@ -142,7 +163,7 @@ func (r *Reader) enlarge() error {
 		r.drop()
 	}
 	var err error
-	if r.c, err = openLargeReader(r.readers.location); err != nil {
+	if r.c, err = r.readers.openLargeReader(); err != nil {
 		return explainOpen(err)
 	}
 	return r.Begin(0)
@@ -171,8 +192,8 @@ func explainOpen(err error) error {
 // connect gives r an idle connection or a new one.
 func (r *Reader) connect() (err error) {
 	q := r.readers
-	q.location.replacing.RLock()
-	defer q.location.replacing.RUnlock()
+	q.location.Replacing.RLock()
+	defer q.location.Replacing.RUnlock()
 	q.mu.Lock()
 	r.generation, r.c = q.generation, nil
 	if n := len(q.idle); n > 0 {
@@ -182,7 +203,7 @@ func (r *Reader) connect() (err error) {
 	if r.c == nil {
 		// Load the counter first, because a commit may change the schema while the connection opens.
 		changes := q.schemaChanges.Load()
-		if r.c, err = openPooledReader(q.location); err == nil {
+		if r.c, err = q.openPooledReader(); err == nil {
 			r.c.schemaChanges = changes
 		}
 	}
@@ -229,7 +250,7 @@ func (r *Reader) drop() {
 	}
 }
 
-func (q *readers) replaced(generation int) bool {
+func (q *Queries) replaced(generation int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.generation != generation
@@ -237,7 +258,7 @@ func (q *readers) replaced(generation int) bool {
 
 // invalidate closes the idle connections when the database is replaced. Running queries
 // continue with the old file.
-func (q *readers) invalidate() {
+func (q *Queries) invalidate() {
 	q.mu.Lock()
 	idle := q.idle
 	q.idle = nil
@@ -250,7 +271,7 @@ func (q *readers) invalidate() {
 }
 
 // close closes the pool. Connections in use are closed when they are returned.
-func (q *readers) close() {
+func (q *Queries) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
@@ -259,8 +280,8 @@ func (q *readers) close() {
 }
 
 // openPooledReader opens a read-only connection with the usual memory limit for queries.
-func openPooledReader(loc location) (*conn, error) {
-	c, err := openReader(loc, readerSpace)
+func (q *Queries) openPooledReader() (*conn, error) {
+	c, err := q.openReader(readerSpace)
 	if err != nil {
 		return nil, err
 	}
@@ -274,21 +295,21 @@ func openPooledReader(loc location) (*conn, error) {
 }
 
 // openLargeReader opens a read-only connection with the same memory limit as the writing connection.
-func openLargeReader(loc location) (*conn, error) {
+func (q *Queries) openLargeReader() (*conn, error) {
 	memory, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return nil, err
 	}
-	return openReader(loc, memory)
+	return q.openReader(memory)
 }
 
 // openReader opens a read-only connection that may use at most the given number of bytes of memory.
-func openReader(loc location, memory int64) (*conn, error) {
-	c, err := open(loc, memory)
+func (q *Queries) openReader(memory int64) (*conn, error) {
+	c, err := open(q.location, memory)
 	if err != nil {
 		return nil, err
 	}
-	c.scratch.disk = &loc
+	c.scratch.disk = q.usage
 	// Disable the checkpoint on close. The last connection to a file would delete the WAL by name, and
 	// after a restore that name may belong to the WAL of a new database.
 	_, err = c.db.Config(sqlite3.DBCONFIG_NO_CKPT_ON_CLOSE, true)

@@ -32,7 +32,7 @@ func TestIdleReadersAreClosed(t *testing.T) {
 	}
 	var queries []*sqlite.Reader
 	for range 40 {
-		q, err := r.Reader(t.Context())
+		q, err := r.Queries.Reader(t.Context())
 		if err == nil {
 			err = q.Begin(startTime)
 		}
@@ -51,9 +51,9 @@ func TestIdleReadersAreClosed(t *testing.T) {
 	if left := open(); most < 40 || left > 20 {
 		t.Errorf("of %d open files %d are left", most, left)
 	}
-	limit, before := r.CacheBytes()/4, open()
-	r.SetCacheLimit(limit)
-	if got := r.CacheBytes(); got == 0 || got > limit || open() >= before {
+	limit, before := r.Queries.CacheBytes()/4, open()
+	r.Queries.SetCacheLimit(limit)
+	if got := r.Queries.CacheBytes(); got == 0 || got > limit || open() >= before {
 		t.Errorf("idle connections take %d bytes and %d of %d files, with a limit of %d", got, open(), before, limit)
 	}
 }

@@ -20,22 +20,22 @@ const (
 )
 
 // SetCacheLimit limits the memory of cached pages and statements.
-func (s *Store) SetCacheLimit(bytes int64) {
-	s.readers.mu.Lock()
-	s.readers.cacheLimit = min(bytes, maxCacheLimit)
-	s.readers.mu.Unlock()
-	s.readers.trim()
+func (q *Queries) SetCacheLimit(bytes int64) {
+	q.mu.Lock()
+	q.cacheLimit = min(bytes, maxCacheLimit)
+	q.mu.Unlock()
+	q.trim()
 }
 
 // CacheBytes returns the memory of idle connections.
-func (s *Store) CacheBytes() int64 {
-	s.readers.mu.Lock()
-	defer s.readers.mu.Unlock()
-	return s.readers.idleBytes()
+func (q *Queries) CacheBytes() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.idleBytes()
 }
 
 // idleBytes returns the total memory of the idle connections. It is called with mu held.
-func (q *readers) idleBytes() (n int64) {
+func (q *Queries) idleBytes() (n int64) {
 	for _, c := range q.idle {
 		n += c.host.Memory()
 	}
@@ -43,7 +43,7 @@ func (q *readers) idleBytes() (n int64) {
 }
 
 // trim evicts the least recently used idle connections until the rest fit in q.cacheLimit.
-func (q *readers) trim() {
+func (q *Queries) trim() {
 	var evicted []*conn
 	q.mu.Lock()
 	for len(q.idle) > 0 && q.idleBytes() > q.cacheLimit {
@@ -59,7 +59,7 @@ func (q *readers) trim() {
 // lend reserves memory for the page cache of a query, and returns its size. A query gets up to half of the
 // remaining memory. The size is rounded down to a power of two, so that connections rarely have to resize
 // their caches.
-func (q *readers) lend() (bytes int64) {
+func (q *Queries) lend() (bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	share := min(max((q.cacheLimit-q.lent)/2, minPageCache), maxPageCache)
@@ -68,7 +68,7 @@ func (q *readers) lend() (bytes int64) {
 	return bytes
 }
 
-func (q *readers) takeBack(bytes int64) {
+func (q *Queries) takeBack(bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lent -= bytes

@@ -21,7 +21,7 @@ const (
 
 // Begin starts a read transaction that lasts until Close. The caller holds the lock that excludes commits, so
 // the caller knows the event offset of the data that r sees. The parameter now is the time of day for
-// statements, in Unix ms. Begin does not read the schema, unless the database was replaced after Store.Reader
+// statements, in Unix ms. Begin does not read the schema, unless the database was replaced after Queries.Reader
 // and r needs another connection.
 func (r *Reader) Begin(now int64) error {
 	if r.readers.replaced(r.generation) {

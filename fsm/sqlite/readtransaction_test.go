@@ -19,7 +19,7 @@ func onDiskAndInMemory(t *testing.T, test func(t *testing.T, w *twin)) {
 
 // begunReader returns a Reader whose read transaction has begun.
 func (w *twin) begunReader() *Reader {
-	r, err := w.Reader(w.t.Context())
+	r, err := w.Queries.Reader(w.t.Context())
 	w.must(err)
 	w.must(r.Begin(0))
 	return r
@@ -48,7 +48,7 @@ func TestBeginReadsNoSchema(t *testing.T) {
 		first := w.begunReader()
 		w.describe(first, "SELECT * FROM t0")
 		first.Close()
-		pooled := w.readers.idle[0]
+		pooled := w.Queries.idle[0]
 		pagesRead := func() (pages int64) {
 			for _, kind := range []sqlite3.DBStatus{sqlite3.DBSTATUS_CACHE_HIT, sqlite3.DBSTATUS_CACHE_MISS} {
 				n, _, err := pooled.db.Status(kind, true)

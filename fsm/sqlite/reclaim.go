@@ -31,7 +31,7 @@ const (
 
 	// The WAL file is truncated to busyWALBytes while there are writes and the disk has room, and to
 	// idleWALBytes otherwise.
-	busyWALBytes = 2 * restartPages * pageSize
+	busyWALBytes = 2 * dbfile.RestartPages * pageSize
 	idleWALBytes = 1 << 20
 )
 
@@ -59,7 +59,7 @@ func (s *Store) RunChore() error {
 			return s.fatal(err)
 		}
 	}
-	if err := s.w.maintain(s.checkpointer.useLull); err != nil {
+	if err := s.w.maintain(s.WAL.useLull); err != nil {
 		return s.fatal(err)
 	}
 	return s.relieveVolume()
@@ -127,7 +127,7 @@ type reclaimPlan struct {
 // parameter short is true if the disk is nearly full. Reclaim blocks while SQL is running on the writing
 // connection in the background. The Reclaimer must not be used after ctx is done.
 func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
-	short = short || r.s.volumeIsTight(0)
+	short = short || r.s.Usage.VolumeIsTight(0)
 	var p reclaimPlan
 	err := r.withWriter(ctx, func(w *writer) (err error) {
 		p, err = r.survey(w, short)
@@ -146,7 +146,7 @@ func (r *Reclaimer) Reclaim(ctx context.Context, short bool) error {
 }
 
 func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
-	p := reclaimPlan{short: short, walBytes: busyWALBytes, walPages: restartPages}
+	p := reclaimPlan{short: short, walBytes: busyWALBytes, walPages: dbfile.RestartPages}
 	if short || r.entry == r.s.at.entry {
 		p.walBytes = idleWALBytes
 	}
@@ -165,18 +165,18 @@ func (r *Reclaimer) survey(w *writer, short bool) (reclaimPlan, error) {
 	} else if short && free-r.punched >= minFreePages {
 		p.punch = free
 	}
-	p.due = p.vacuum || sizeOnDisk(w.location.path+"-wal") > p.walBytes ||
-		sizeOnDisk(w.location.path) >= (used+free+minFreePages)*pageSize
+	p.due = p.vacuum || w.usage.WALBytes() > p.walBytes ||
+		dbfile.SizeOnDisk(w.location.Path) >= (used+free+minFreePages)*pageSize
 	return p, err
 }
 
 // punch releases the disk space of the free pages by punching holes in the database file. It does nothing if
 // a reader may still need the content of those pages.
 func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
-	k := r.s.checkpointer
+	k := r.s.WAL
 	return k.request(ctx, func(int) error {
 		r.punched = pages
-		return dbfile.PunchFreePages(k.location.path)
+		return dbfile.PunchFreePages(k.location.Path)
 	})
 }
 
@@ -184,11 +184,11 @@ func (r *Reclaimer) punch(ctx context.Context, pages int64) error {
 // reports whether any step has made progress.
 func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, err error) {
 	copied := -1
-	err = r.s.checkpointer.request(ctx, func(pages int) error {
+	err = r.s.WAL.request(ctx, func(pages int) error {
 		copied = pages
 		return nil
 	})
-	if err == nil && p.short && r.s.readers.walPages.Load() >= int64(p.walPages) {
+	if err == nil && p.short && r.s.Usage.WALPages() >= int64(p.walPages) {
 		err = r.makeLull(ctx)
 		copied = max(copied, 0) // After a lull, the writer counts no pages until its next commit.
 	}
@@ -196,7 +196,6 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 		var worked bool
 		err = r.withWriter(ctx, func(w *writer) (err error) {
 			worked, err = w.trimmer.reclaim(w, p, n == 0 && copied >= 0 && (w.pages == copied || w.pages == 0))
-			r.s.uncopied.Store(int64(len(w.dirty.chunks)))
 			r.s.countPages()
 			return err
 		})
@@ -211,21 +210,21 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 
 // makeLull makes one attempt to restart the WAL, however short it is, and waits for the end of that attempt.
 func (r *Reclaimer) makeLull(ctx context.Context) error {
-	lulls := &r.s.readers.lulls
+	lulls := &r.s.Queries.lulls
 	err := r.withWriter(ctx, func(w *writer) error {
 		lulls.Request(true, w.pages > urgentPages)
 		return nil
 	})
 	if err == nil && lulls.Await(ctx, func(s lull.State) bool { return s.Attempt == nil || s.Clear }).Clear {
-		err = r.withWriter(ctx, r.s.checkpointer.useLull)
+		err = r.withWriter(ctx, r.s.WAL.useLull)
 	}
 	return err
 }
 
 // SnapshotsAreOversized reports whether the file has shrunk so much that the snapshots should be replaced.
 func (r *Reclaimer) SnapshotsAreOversized() bool {
-	return r.size > 0 && r.waited == 0 && r.s.copy.IsOversized(r.size)
+	return r.size > 0 && r.waited == 0 && r.s.Usage.Copy.IsOversized(r.size)
 }
 
 // SnapshotsTrimmed records that only the latest snapshot is left.
-func (r *Reclaimer) SnapshotsTrimmed() { r.s.copy.SnapshotsTrimmed() }
+func (r *Reclaimer) SnapshotsTrimmed() { r.s.Usage.Copy.SnapshotsTrimmed() }

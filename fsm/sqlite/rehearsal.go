@@ -67,7 +67,7 @@ func (h *Rehearsal) Run(r *Request) (verdict record.Verdict) {
 
 // run executes r with the same sequence of Runner calls that apply will use.
 func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
-	if h.s.volumeIsTight(0) {
+	if h.s.Usage.VolumeIsTight(0) {
 		return 0, errSlow
 	}
 	runner := Runner{s: h.s, quota: q, seed: r.Seed}
@@ -92,7 +92,7 @@ func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 		refused = f != nil
 	}
 	switch {
-	case !refused && h.s.volumeIsTight(h.s.w.growth.pages()):
+	case !refused && h.s.Usage.VolumeIsTight(h.s.w.growth.pages()):
 		return 0, errSlow
 	case r.InTx && (refused || r.Doomed):
 		return record.VerdictRefused, runner.Undo()

@@ -118,7 +118,7 @@ var errDiverged = errors.New("sqlite: the history of the database does not match
 
 // hasPosition reports whether p is in the history of the database.
 func (s *Store) hasPosition(p position) (bool, error) {
-	r, err := s.view(true) // Use a reader, because background SQL may be using the writing connection.
+	r, err := s.Queries.view(true) // Use a reader, because background SQL may be using the writing connection.
 	if err != nil {
 		return false, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
@@ -16,18 +17,18 @@ import (
 // YieldQuery delays a new query while the store waits for the running queries to end, so that the WAL can restart. It
 // waits for one attempt at most, within the limits of WithLullTimeout. The caller must hold nothing that a running query
 // or a transaction may need, such as a turn on a core.
-func (s *Store) YieldQuery(ctx context.Context) {
-	s.yieldWhile(ctx, func(state lull.State) bool { return state.HoldsQueries })
+func (q *Queries) YieldQuery(ctx context.Context) {
+	q.yieldWhile(ctx, func(state lull.State) bool { return state.HoldsQueries })
 }
 
 // YieldAdmittedQuery is like YieldQuery for a query that has a turn on a core. It waits only for running queries,
 // because a transaction may need that turn.
-func (s *Store) YieldAdmittedQuery(ctx context.Context) {
-	s.yieldWhile(ctx, func(state lull.State) bool { return state.OnlyQueries })
+func (q *Queries) YieldAdmittedQuery(ctx context.Context) {
+	q.yieldWhile(ctx, func(state lull.State) bool { return state.OnlyQueries })
 }
 
-func (s *Store) yieldWhile(ctx context.Context, holds func(lull.State) bool) {
-	lulls := &s.readers.lulls
+func (q *Queries) yieldWhile(ctx context.Context, holds func(lull.State) bool) {
+	lulls := &q.lulls
 	if first := lulls.State(); holds(first) {
 		ctx, cancel := WithLullTimeout(ctx)
 		defer cancel()
@@ -47,12 +48,12 @@ func WithLullTimeout(ctx context.Context) (context.Context, context.CancelFunc) 
 
 // ServeLulls calls offer whenever the readers have left a lull in which the WAL can restart, until ctx is done. offer must
 // call RunChore between two entries. Without ServeLulls, the waiting queries would depend on the arrival of an entry.
-func (s *Store) ServeLulls(ctx context.Context, offer func()) {
+func (k *WAL) ServeLulls(ctx context.Context, offer func()) {
 	// An offer has no effect while a Lane has the writing connection. Such a Lane uses the lull itself, or is ending in
 	// an entry after which RunChore is called anyway.
 	var served lull.State
 	for {
-		served = s.readers.lulls.Await(ctx, func(now lull.State) bool { return now != served })
+		served = k.lulls.Await(ctx, func(now lull.State) bool { return now != served })
 		if ctx.Err() != nil {
 			return
 		}
@@ -65,26 +66,25 @@ func (s *Store) ServeLulls(ctx context.Context, offer func()) {
 // WatchPinnedLulls calls began when the store tries to restart a WAL that Pins have been using, and calls the returned
 // function when that attempt has ended. In between, the caller must keep the whole cluster from beginning transactions
 // that need a Pin. WatchPinnedLulls returns when ctx is done.
-func (s *Store) WatchPinnedLulls(ctx context.Context, began func() (ended func())) {
-	lulls := &s.readers.lulls
+func (k *WAL) WatchPinnedLulls(ctx context.Context, began func() (ended func())) {
 	for {
-		first := lulls.Await(ctx, func(now lull.State) bool { return now.Pinned && !now.Clear })
+		first := k.lulls.Await(ctx, func(now lull.State) bool { return now.Pinned && !now.Clear })
 		if ctx.Err() != nil {
 			return
 		}
 		ended := began()
-		lulls.Await(ctx, func(now lull.State) bool { return now.Attempt != first.Attempt })
+		k.lulls.Await(ctx, func(now lull.State) bool { return now.Attempt != first.Attempt })
 		ended()
 	}
 }
 
 // ShareLull tells the store that the cluster holds transactions back. The store then restarts a WAL that is only half as
 // long as usual, so that one pause serves all nodes.
-func (s *Store) ShareLull() { s.checkpointer.early.Store(true) }
+func (k *WAL) ShareLull() { k.early.Store(true) }
 
 // useLull makes the next commit restart the WAL, if the readers have left a lull for that. Readers that begin afterwards
 // read only the database file, and do not prevent the restart. The caller must own w, whose transaction must be empty.
-func (k *checkpointer) useLull(w *writer) error {
+func (k *WAL) useLull(w *writer) error {
 	if !k.lulls.State().Clear || !k.mu.TryLock() {
 		return nil
 	}
@@ -92,21 +92,20 @@ func (k *checkpointer) useLull(w *writer) error {
 	return k.restart(w, sqlite3.CHECKPOINT_RESTART)
 }
 
-// emptyWAL returns the disk space of the WAL at once, except for the pages that readers still need. It waits for a
+// empty returns the disk space of the WAL at once, except for the pages that readers still need. It waits for a
 // background checkpoint, but not for readers. The writer's transaction must be empty. An error is fatal.
-func (s *Store) emptyWAL() error {
-	k := s.checkpointer
-	k.demands.Add(1)
+func (k *WAL) empty(w *writer) error {
+	k.queries.demands.Add(1)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.truncate(s.w)
+	return k.truncate(w)
 }
 
-// drainWAL tries to empty the WAL before a Lane runs its steps again. It waits for snapshots and short readers, and gives
+// drain tries to empty the WAL before a Lane runs its steps again. It waits for snapshots and short readers, and gives
 // up when ctx ends. The background checkpointer copies the pages, so that a commit or a rollback of the Lane need not
 // wait for the copy. Nothing is committed meanwhile, so readers that begin after the checkpoint do not use the WAL.
-func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
-	k.demands.Add(1)
+func (k *WAL) drain(ctx context.Context, w *writer) error {
+	k.queries.demands.Add(1)
 	k.draining.Store(true)
 	defer k.draining.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, roomPatience)
@@ -115,7 +114,7 @@ func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
 		if k.copyAll(ctx) && k.mu.TryLock() {
 			err := k.truncate(w)
 			k.mu.Unlock()
-			if err != nil || sizeOnDisk(w.location.path+"-wal") == 0 {
+			if err != nil || w.usage.WALBytes() == 0 {
 				return err
 			}
 		}
@@ -130,7 +129,7 @@ func (k *checkpointer) drainWAL(ctx context.Context, w *writer) error {
 
 // copyAll requests a checkpoint, and reports whether it has copied the whole WAL. Unlike request, it returns as soon as
 // ctx is done.
-func (k *checkpointer) copyAll(ctx context.Context) bool {
+func (k *WAL) copyAll(ctx context.Context) bool {
 	result := make(chan bool, 1)
 	go func() {
 		var complete bool
@@ -149,10 +148,10 @@ func (k *checkpointer) copyAll(ctx context.Context) bool {
 }
 
 // truncate shortens the WAL as far as its readers allow. It is called with mu held.
-func (k *checkpointer) truncate(w *writer) error {
+func (k *WAL) truncate(w *writer) error {
 	return w.maintain(func(w *writer) error {
 		// Remove the unused end of the file first, because the checkpoint may need room to enlarge the database.
-		if wal := w.location.path + "-wal"; w.pages > 0 && sizeOnDisk(wal) > w.walBytes() {
+		if wal := w.location.WAL(); w.pages > 0 && dbfile.SizeOnDisk(wal) > w.walBytes() {
 			if err := os.Truncate(wal, w.walBytes()); err != nil {
 				return err
 			}
@@ -163,7 +162,7 @@ func (k *checkpointer) truncate(w *writer) error {
 
 // restart tries to restart the WAL with a checkpoint on w, and lets the waiting readers go on. It is called with mu
 // held.
-func (k *checkpointer) restart(w *writer, mode sqlite3.CheckpointMode) (err error) {
+func (k *WAL) restart(w *writer, mode sqlite3.CheckpointMode) (err error) {
 	var restarts bool
 	defer func() { k.lulls.Finish(restarts) }()
 	if restarts, err = w.checkpoint(mode); restarts {

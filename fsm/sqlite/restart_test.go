@@ -79,8 +79,8 @@ func (r *replica) read() (end func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		r.YieldQuery(ctx)
-		q, err := r.Reader(ctx)
+		r.Queries.YieldQuery(ctx)
+		q, err := r.Queries.Reader(ctx)
 		if err == nil {
 			defer q.Close()
 			err = q.Begin(0)
@@ -112,7 +112,7 @@ func (r *replica) relay() (next func()) {
 // queryDelay returns how long a new query has to wait.
 func (r *replica) queryDelay() time.Duration {
 	began := time.Now()
-	r.YieldQuery(r.t.Context())
+	r.Queries.YieldQuery(r.t.Context())
 	return time.Since(began)
 }
 
@@ -163,7 +163,7 @@ func TestWALLongQueryDelaysOthersOnce(t *testing.T) {
 			t.Error("a second query has waited")
 		}
 		// The WAL restarts when the long query ends, without another entry.
-		go r.ServeLulls(t.Context(), func() { r.check(r.RunChore()) })
+		go r.WAL.ServeLulls(t.Context(), func() { r.check(r.RunChore()) })
 		end()
 		size := r.walMiB()
 		defer r.read()()

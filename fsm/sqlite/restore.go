@@ -97,20 +97,20 @@ func (x *Restore) Local() bool {
 
 // lacksCopy reports whether the copy for snapshots is incomplete in Config.CopyDir. Read then links the files of
 // the snapshot, because the disk may have no room to copy the database again.
-func (x *Restore) lacksCopy() bool { return x.s.HasVolume() && x.s.copy.Size() < x.size }
+func (x *Restore) lacksCopy() bool { return x.s.Usage.HasVolume() && x.s.Usage.Copy.Size() < x.size }
 
 // Fits reports whether the attached database fits beside the present one, or need not be written.
-func (x *Restore) Fits() bool { return x.local || x.s.location.checkRoom(x.size, false) == nil }
+func (x *Restore) Fits() bool { return x.local || x.s.Usage.CheckRoom(x.size, false) == nil }
 
 // Read reads the attached files.
 func (x *Restore) Read(r io.Reader) error {
 	if !x.attached {
 		return nil
 	}
-	if _, links := r.(durable.Linker); !links || x.local && !x.lacksCopy() || x.s.location.path == "" {
+	if _, links := r.(durable.Linker); !links || x.local && !x.lacksCopy() || x.s.location.Path == "" {
 		return x.readChunks(r, func(int, int64) error { return nil })
 	}
-	return x.s.copy.Adopt(r, x.size, func(link func(int, int64) error) error { return x.readChunks(r, link) })
+	return x.s.Usage.Copy.Adopt(r, x.size, func(link func(int, int64) error) error { return x.readChunks(r, link) })
 }
 
 // readChunks reads the chunk files. Before each file, it passes the number of the chunk and the size of the file to
@@ -143,29 +143,29 @@ func (s *Store) Drop() error {
 	if err := s.RollbackLane(); err != nil {
 		return err
 	}
-	err := s.replaceDatabase(s.location.remove)
-	if s.HasVolume() { // No cleaner frees space on the volume.
-		err = errors.Join(err, RemoveQuarantined(s.location.path))
+	err := s.replaceDatabase(s.location.Remove)
+	if s.Usage.HasVolume() { // No cleaner frees space on the volume.
+		err = errors.Join(err, dbfile.RemoveQuarantined(s.location.Path))
 	}
 	s.at, s.replayUntil = position{}, 0
-	s.replaying.Store(true)
+	s.Queries.replaying.Store(true)
 	return err
 }
 
 // write appends the next bytes of the database. Free pages become holes, as they are in the snapshot.
 func (x *Restore) write(b []byte) error {
-	if x.s.location.path == "" {
+	if x.s.location.Path == "" {
 		x.memory.Write(b)
 		return nil
 	}
 	if x.file == nil {
-		f, err := durable.OpenFile(x.s.location.path+restoreSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+		f, err := durable.OpenFile(x.s.location.Path+dbfile.RestoreSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err != nil {
 			return err
 		}
 		x.file, x.to = f, durable.Sparse(f)
 	}
-	if err := x.s.location.checkRoom(int64(len(b)), true); err != nil {
+	if err := x.s.Usage.CheckRoom(int64(len(b)), true); err != nil {
 		return err
 	}
 	_, err := x.to.Write(b)
@@ -188,24 +188,24 @@ func (x *Restore) Commit() error {
 			return fmt.Errorf("sqlite: restore: %w", err)
 		}
 	} else {
-		s.readers.invalidate() // Every snapshot ends the lingering streams, even if the database is kept.
+		s.Queries.invalidate() // Every snapshot ends the lingering streams, even if the database is kept.
 	}
 	s.at = x.at
 	if s.replayUntil <= s.at.entry {
 		s.replayUntil = 0
 	}
-	s.replaying.Store(s.replayUntil != 0)
+	s.Queries.replaying.Store(s.replayUntil != 0)
 	return nil
 }
 
 // replace overwrites the store's database with the snapshot's database.
 func (x *Restore) replace() error {
 	loc := x.s.location
-	if err := loc.remove(); err != nil || x.at.entry == 0 {
+	if err := loc.Remove(); err != nil || x.at.entry == 0 {
 		return err
 	}
-	if loc.path == "" {
-		mvcc.Create(loc.memory, mvcc.NewSnapshot(x.memory.String()))
+	if loc.Path == "" {
+		mvcc.Create(loc.Memory, mvcc.NewSnapshot(x.memory.String()))
 		return nil
 	}
 	f := x.file
@@ -213,10 +213,10 @@ func (x *Restore) replace() error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(loc.path+restoreSuffix, loc.path); err != nil {
+	if err := os.Rename(loc.Path+dbfile.RestoreSuffix, loc.Path); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(loc.path))
+	return durable.SyncDir(filepath.Dir(loc.Path))
 }
 
 // Discard drops the restore.
@@ -224,5 +224,5 @@ func (x *Restore) Discard() error {
 	if x.file == nil {
 		return nil
 	}
-	return errors.Join(x.file.Close(), remove(x.s.location.path+restoreSuffix))
+	return errors.Join(x.file.Close(), dbfile.RemoveFile(x.s.location.Path+dbfile.RestoreSuffix))
 }

@@ -39,7 +39,7 @@ func TestRestoreDuringQueries(t *testing.T) {
 			rows int // guarded by mu
 		)
 		count := func() error {
-			q, err := r.Reader(t.Context())
+			q, err := r.Queries.Reader(t.Context())
 			if err != nil {
 				return err
 			}

@@ -273,7 +273,7 @@ func (w *writer) rollbackAll() error {
 
 // spill writes the changed pages to the WAL, so that the commit has little left to do.
 func (w *writer) spill() error {
-	if w.location.path == "" {
+	if w.location.Path == "" {
 		return nil
 	}
 	return w.c.db.CacheFlush()

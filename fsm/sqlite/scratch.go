@@ -7,13 +7,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/util/vfsutil"
 	"github.com/ncruces/go-sqlite3/vfs"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -24,10 +24,8 @@ const (
 	// the pages that the statement changes. Nor do the temporary objects of a client; see maxTemporary.
 	maxScratch = 4 << 30
 	// spaceStep is the number of bytes that a query may write to temporary files between two checks of the
-	// free disk space.
+	// free disk.Space.
 	spaceStep = 16 << 20
-	// scratchSuffix marks a temporary file between its creation and its unlinking.
-	scratchSuffix = ".scratch"
 )
 
 // scratch provides the temporary files to which SQLite spills journals, sorters and materialized views above
@@ -40,27 +38,27 @@ const (
 // of the database.
 type scratch struct {
 	vfs.VFS
-	name      string    // the engine's name for this VFS
-	path      string    // the path of the database file; empty for an in-memory database
-	disk      *location // nil disables the check for disk space
-	unlimited bool      // maxScratch does not apply
-	used      int64     // bytes in sorters and temporary tables
-	checked   int64     // the value of s.used up to which disk space has been checked
-	refused   error     // the error of the check for disk space
+	name      string        // the engine's name for this VFS
+	path      string        // the path of the database file; empty for an in-memory database
+	disk      *dbfile.Usage // nil disables the check for disk.Space
+	unlimited bool          // maxScratch does not apply
+	used      int64         // bytes in sorters and temporary tables
+	checked   int64         // the value of s.used up to which disk.Space has been checked
+	refused   error         // the error of the check for disk.Space
 
 	checkedOnVolume int64 // like checked, for Config.Volume
 }
 
 // newScratch returns the scratch VFS for a connection to the database at loc, and the URI to
 // open the database with. It must be closed after the connection.
-func newScratch(loc location) (s *scratch, uri string) {
-	s = &scratch{VFS: vfs.Find("os"), name: "kissvdb-" + rand.Text(), path: loc.path}
-	path := loc.path
+func newScratch(loc dbfile.Location) (s *scratch, uri string) {
+	s = &scratch{VFS: vfs.Find("os"), name: "kissvdb-" + rand.Text(), path: loc.Path}
+	path := loc.Path
 	if path == "" {
-		s.VFS, path = vfs.Find("mvcc"), "/"+loc.memory
+		s.VFS, path = vfs.Find("mvcc"), "/"+loc.Memory
 	}
 	vfs.Register(s.name, s)
-	return s, fileURI(path, url.Values{"vfs": {s.name}})
+	return s, dbfile.URI(path, url.Values{"vfs": {s.name}})
 }
 
 func (s *scratch) close() { vfs.Unregister(s.name) }
@@ -76,7 +74,7 @@ func (s *scratch) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File
 		return f, flags | vfs.OPEN_MEMORY, nil
 	}
 	file, err := durable.Await(func() (*os.File, error) {
-		return os.CreateTemp(filepath.Dir(s.path), filepath.Base(s.path)+scratchSuffix)
+		return os.CreateTemp(filepath.Dir(s.path), filepath.Base(s.path)+dbfile.ScratchSuffix)
 	})
 	if err != nil {
 		return nil, flags, err
@@ -106,13 +104,13 @@ func (s *scratch) reserve(bytes int64) error {
 // must still leave the reserve of the data directory, because subvolumes may share their free space.
 func (s *scratch) checkRoom() error {
 	if s.used > s.checked {
-		if err := s.disk.space.Check(spaceStep, false); err != nil {
+		if err := s.disk.Space.Check(spaceStep, false); err != nil {
 			return err
 		}
 		s.checked = s.used + spaceStep
 	}
-	if s.disk.volume != nil && s.used > s.checkedOnVolume {
-		if err := s.disk.checkRoom(volumeStep, true); err != nil {
+	if s.disk.HasVolume() && s.used > s.checkedOnVolume {
+		if err := s.disk.CheckRoom(volumeStep, true); err != nil {
 			return err
 		}
 		s.checkedOnVolume = s.used + volumeStep
@@ -129,17 +127,6 @@ func (s *scratch) refusal() *fault.Error {
 	errors.As(s.refused, &f)
 	s.refused = nil
 	return f
-}
-
-// removeScratch removes temporary files left by a crash.
-func (loc *location) removeScratch() error {
-	entries, err := durable.ReadDir(filepath.Dir(loc.path))
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), filepath.Base(loc.path)+scratchSuffix) {
-			err = errors.Join(err, remove(filepath.Join(filepath.Dir(loc.path), e.Name())))
-		}
-	}
-	return err
 }
 
 // explain adds the error of the file system to an error of the engine, and reports

@@ -74,7 +74,7 @@ func TestRelativePath(t *testing.T) {
 			t.Error(err)
 		}
 		r.open()
-		if !r.Replaying() {
+		if !r.Queries.Replaying() {
 			t.Errorf("%s: nothing of the earlier run is there", path)
 		}
 		r.close()

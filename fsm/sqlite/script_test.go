@@ -164,7 +164,7 @@ func TestManyStatements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Validate(t.Context(), &x, sqlite.Allowed{Reads: true}); err != nil {
+	if err := r.Queries.Validate(t.Context(), &x, sqlite.Allowed{Reads: true}); err != nil {
 		t.Fatal(err)
 	}
 	res := r.must(x.Append(nil))[0]

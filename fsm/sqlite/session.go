@@ -155,13 +155,13 @@ func (s *session) savepoint(step *Step) error {
 // query runs a read-only statement within the transaction, and returns the same errors as Reader.Query. If
 // the statement breaks the connection and reconnecting does not succeed, query reports that to the given
 // callback.
-func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(error)) (record.SQLResult, error) {
+func (s *session) query(ctx context.Context, pool *Queries, q *Query, fail func(error)) (record.SQLResult, error) {
 	if s.ended {
 		return record.SQLResult{}, errAborted
 	}
 	c := s.w.c
 	c.setCounters(s.counters)
-	c.authorizer.querying, c.scratch.disk = true, &s.w.location
+	c.authorizer.querying, c.scratch.disk = true, s.w.usage
 	r := Reader{readers: pool, c: c, borrowed: true}
 	res, err := r.queryAt(ctx, q)
 	c.authorizer.querying, c.scratch.disk, c.scratch.refused = false, nil, nil

@@ -57,26 +57,22 @@ type Config struct {
 	Logger        *slog.Logger
 }
 
-// Store is the SQL database of a node.
+// Store applies the SQL of log entries to a node's database.
 //
-// Runner, Flush, Commit, Start, Freeze and NewRestore must be
-// called by the writer, the goroutine that applies entries. Commit, Start and
-// Restore.Commit must be called with readers excluded by a lock.
+// Its methods must be called by the goroutine that applies entries, or while that goroutine is locked out. The only
+// exceptions are StopWaiting and BackgroundTime. Commit, Start and Restore.Commit also need a lock that excludes readers.
+// Other goroutines use the Store's three exported parts, which are safe for concurrent use.
 type Store struct {
+	Usage   *dbfile.Usage
+	Queries *Queries
+	WAL     *WAL
+
 	cfg          Config
 	log          *slog.Logger
-	location     location
+	location     dbfile.Location
+	shrinking    bool    // true if a new file gets auto-vacuum; see FollowFormat
 	w            *writer // nil until the database is opened
-	checkpointer *checkpointer
-	readers      *readers
-	copy         *dbfile.Copy // the copy for snapshots; unused for an in-memory database
-	validated    validated
 	lastOutdated uint64
-	corrupted    atomic.Bool  // if true, Close quarantines the file
-	uncopied     atomic.Int64 // number of chunks written since the last snapshot
-	pages        pageCounts
-	writerBytes  atomic.Int64 // see Memory
-	heapBytes    atomic.Int64 // see Memory
 
 	at          position // the latest applied entry with SQL
 	replayUntil uint64
@@ -91,15 +87,10 @@ type Store struct {
 	longLaneTime atomic.Int64    // see BackgroundTime
 	waiting      context.Context // canceled by StopWaiting
 	stopWaiting  context.CancelFunc
-	awaitsVolume atomic.Bool // see AwaitsVolume
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
 	chore atomic.Pointer[chore] // the pending maintenance task; see RunChore
-
-	// replaying is true after a restart, while the database file already contains entries, up to
-	// replayUntil, that this process has not applied yet.
-	replaying atomic.Bool
 }
 
 // Open opens the store. The database must not be read before a snapshot was restored or
@@ -114,28 +105,28 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.RehearsalTime == 0 {
 		cfg.RehearsalTime = LongStep
 	}
-	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
+	s := &Store{cfg: cfg, log: cfg.Logger, location: dbfile.NewLocation(cfg.Path), logEnd: math.MaxUint64}
 	s.waiting, s.stopWaiting = context.WithCancel(context.Background())
-	exists, err := s.location.prepare()
-	s.copy = &dbfile.Copy{}
+	exists, err := s.location.Prepare()
+	s.Usage = dbfile.NewUsage(s.location, cfg.Space, cfg.Volume)
 	if err == nil && cfg.Path != "" {
-		s.copy, err = openCopy(cfg)
+		err = s.Usage.OpenCopy(cfg.CopyDir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open: %w", err)
 	}
-	s.readers = newReaders(s.location, cfg.Readers)
-	s.checkpointer = newCheckpointer(s.location, &s.readers.lulls, s.log)
+	s.Queries = newQueries(s.location, s.Usage, cfg.Readers)
+	s.WAL = newWAL(s.Queries, s.log)
 	if !exists && !cfg.Open {
 		return s, nil
 	}
-	if err = s.location.checkSize(); err == nil {
+	if err = s.location.CheckSize(); err == nil {
 		err = s.open()
 	}
 	if err != nil && exists && IsCorruption(err) {
 		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored",
 			"path", cfg.Path, "error", err)
-		if err = s.location.quarantine(); err == nil {
+		if err = s.location.Quarantine(); err == nil {
 			err = s.open()
 		}
 	}
@@ -147,7 +138,7 @@ func Open(cfg Config) (*Store, error) {
 
 // open connects to the database, and creates it if necessary.
 func (s *Store) open() error {
-	w, err := openWriter(s.location, s.afterCommit)
+	w, err := openWriter(s.location, s.Usage, s.shrinking, s.WAL.afterCommit)
 	if err != nil {
 		return err
 	}
@@ -157,10 +148,15 @@ func (s *Store) open() error {
 		return errors.Join(err, w.close())
 	}
 	s.w, s.replayUntil = w, newest.entry
-	s.replaying.Store(newest.entry != 0)
-	s.countMemory()
+	s.Queries.replaying.Store(newest.entry != 0)
 	s.countPages()
 	return nil
+}
+
+// countPages updates s.Usage. The writer must have begun its transaction.
+func (s *Store) countPages() {
+	s.Usage.CountUsed(s.w.growth.usedAtStart, s.w.c.host.Memory())
+	s.Usage.CountDirty(int64(s.w.dirty.committed.GetCardinality()), int64(len(s.w.dirty.chunks)))
 }
 
 // replaysFromStart reports whether the database is left over from before a restart, and still has the saved
@@ -169,7 +165,7 @@ func (s *Store) open() error {
 // again would give different results.
 func (s *Store) replaysFromStart() bool {
 	inLog := s.replayUntil != 0 && s.replayUntil <= s.logEnd && s.logEnd != math.MaxUint64
-	return inLog && s.at.entry == 0 && s.CopiedSize() == 0
+	return inLog && s.at.entry == 0 && s.Usage.Copy.Size() == 0
 }
 
 // Start is called before the first entry if no snapshot was restored. It keeps an existing database only if
@@ -180,8 +176,8 @@ func (s *Store) Start() error {
 		return nil
 	}
 	s.replayUntil = 0
-	s.replaying.Store(false)
-	if err := s.replaceDatabase(s.location.remove); err != nil {
+	s.Queries.replaying.Store(false)
+	if err := s.replaceDatabase(s.location.Remove); err != nil {
 		return fmt.Errorf("sqlite: start: %w", err)
 	}
 	return nil
@@ -189,15 +185,15 @@ func (s *Store) Start() error {
 
 // replaceDatabase closes all connections, calls replace, and reopens the database.
 func (s *Store) replaceDatabase(replace func() error) error {
-	s.location.replacing.Lock()
-	defer s.location.replacing.Unlock()
+	s.location.Replacing.Lock()
+	defer s.location.Replacing.Unlock()
 	if err := s.disconnect(); err != nil {
 		return err
 	}
 	if err := replace(); err != nil {
 		return err
 	}
-	exists, err := s.location.prepare()
+	exists, err := s.location.Prepare()
 	if err != nil || !exists && !s.cfg.Open {
 		return err
 	}
@@ -206,10 +202,10 @@ func (s *Store) replaceDatabase(replace func() error) error {
 
 // disconnect closes all connections of the store.
 func (s *Store) disconnect() error {
-	s.readers.invalidate()
-	s.copy.Replaced()
-	s.pages.used.Store(0)
-	err := s.checkpointer.pause()
+	s.Queries.invalidate()
+	s.Usage.Copy.Replaced()
+	s.Usage.CountUsed(0, 0)
+	err := s.WAL.pause()
 	if s.w != nil {
 		err = errors.Join(err, s.w.close())
 		s.w = nil
@@ -220,13 +216,13 @@ func (s *Store) disconnect() error {
 // Close closes the database. It is idempotent.
 func (s *Store) Close() error {
 	_, err := s.closeLane()
-	s.readers.close()
+	s.Queries.close()
 	err = errors.Join(err, s.disconnect())
-	err = errors.Join(err, s.checkpointer.close())
-	if s.corrupted.Swap(false) {
-		err = errors.Join(err, s.location.quarantine())
+	err = errors.Join(err, s.WAL.close())
+	if s.Queries.corrupted.Swap(false) {
+		err = errors.Join(err, s.location.Quarantine())
 	}
-	return errors.Join(err, s.location.close())
+	return errors.Join(err, s.location.Close())
 }
 
 // SetLogEnd sets the index of the last entry that can be replayed. It is called before the first restore.
@@ -234,24 +230,9 @@ func (s *Store) Close() error {
 // replaces it with the snapshot's database.
 func (s *Store) SetLogEnd(index uint64) { s.logEnd = index }
 
-// Replaying reports whether the database is ahead of the other stores, as after a crash.
-// It must not be read until the log was replayed or a snapshot restored.
-func (s *Store) Replaying() bool { return s.replaying.Load() }
-
 // ReplayEnd returns the log index at which the replay will have caught up with the database, or 0 if
 // Replaying is false. It must be called between entries.
 func (s *Store) ReplayEnd() uint64 { return s.replayUntil }
-
-// CheckCorruption reports whether err means that the database file is corrupt. If so, the node
-// must stop: Close quarantines the file, and the next start restores the database from a
-// snapshot and the log.
-func (s *Store) CheckCorruption(err error) (corrupted bool) {
-	if !IsCorruption(err) {
-		return false
-	}
-	s.corrupted.Store(true)
-	return true
-}
 
 // IsCorruption reports whether err means that the database file is corrupt.
 func IsCorruption(err error) bool {

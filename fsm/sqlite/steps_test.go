@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
 // TestStepsEqual checks that a statement takes as many VM steps on a long-running node as on a node that
@@ -34,7 +35,7 @@ func TestStepsEqual(t *testing.T) {
 		"DELETE FROM docs WHERE id % 2",
 	}
 	run := func(restarts bool) (costs []int) {
-		at := location{path: filepath.Join(t.TempDir(), "test.db")}
+		at := dbfile.Location{Path: filepath.Join(t.TempDir(), "test.db")}
 		var w *writer
 		for i, sql := range history {
 			if w == nil || restarts {
@@ -44,7 +45,7 @@ func TestStepsEqual(t *testing.T) {
 					}
 				}
 				var err error
-				if w, err = openWriter(at, func(int, bool) {}); err != nil {
+				if w, err = openWriter(at, &dbfile.Usage{}, false, func(int, bool) {}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -9,23 +9,19 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-const (
-	// MaxStreams is how many of the running queries may be streams. The limit keeps slow clients from
-	// occupying all read connections.
-	MaxStreams = defaultReaders / 4
-	// maxPinnedPages is how many pages the WAL may grow by while a stream prevents it from
-	// restarting.
-	maxPinnedPages = 4 << 30 / pageSize
-)
+// MaxStreams is how many of the running queries may be streams. The limit keeps slow clients from occupying all read
+// connections.
+const MaxStreams = defaultReaders / 4
 
 // errWALPinned ends a stream that would fill the disk.
 var errWALPinned = fault.New(fault.Overloaded,
 	"%d GiB were written while this query was streaming, and cannot be checkpointed until it ends: "+
-		"read the rows in smaller parts, or faster", maxPinnedPages*pageSize>>30)
+		"read the rows in smaller parts, or faster", dbfile.MaxPinnedPages*pageSize>>30)
 
 var errStreams = fault.New(fault.Overloaded, "this node is already streaming %d queries", MaxStreams)
 
@@ -81,7 +77,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	defer c.db.SetInterrupt(context.Background())
 	defer c.host.StopMeter()
 	raw := make([]any, len(columns))
-	startPages := r.readers.walPages.Load()
+	startPages := r.readers.usage.WALPages()
 	for {
 		left.renew(time.Now())
 		c.host.Meter.Start(left.steps)
@@ -95,7 +91,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 		if c.host.Meter.Steps > left.steps {
 			return errSteps // A function call was skipped at the step limit, so the row may be wrong.
 		}
-		if r.readers.walPages.Load()-startPages > maxPinnedPages {
+		if r.readers.usage.WALPages()-startPages > dbfile.MaxPinnedPages {
 			return errWALPinned
 		}
 		r.scratchBytes.Store(c.scratch.used)
@@ -185,8 +181,8 @@ func (s *statement) columns() (names, types []string) {
 
 // Types returns the declared types of the result columns of a statement, or nil if it does not
 // compile against the current schema.
-func (s *Store) Types(ctx context.Context, sql []byte) []string {
-	r, err := s.Reader(ctx)
+func (q *Queries) Types(ctx context.Context, sql []byte) []string {
+	r, err := q.Reader(ctx)
 	if err != nil {
 		return nil
 	}

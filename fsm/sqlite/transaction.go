@@ -34,7 +34,7 @@ func ErrNoSavepoint(name string) *fault.Error { return refuse("no such savepoint
 // applied. The steps belong either to a client's transaction or to a single slow request. No Runner may run
 // SQL until the Lane has been committed or rolled back.
 func (s *Store) OpenLane(steps []Step, slowRequest bool) *Lane {
-	s.lane = newLane(s.readers, steps)
+	s.lane = newLane(s.Queries, steps)
 	s.lane.slowRequest = slowRequest
 	return s.lane
 }
@@ -50,7 +50,7 @@ func (s *Store) StartLane() error {
 			return s.fatal(err)
 		}
 	}
-	s.lane.start(s.w, s.checkpointer)
+	s.lane.start(s.w, s.WAL)
 	return nil
 }
 

@@ -24,7 +24,7 @@ func (t *trimmer) reclaim(w *writer, p *reclaimPlan, copied bool) (progress bool
 			return false, err
 		}
 	}
-	switch limit := w.location.vacuumPages(); {
+	switch limit := w.vacuumPages(); {
 	case p.vacuum && w.shrinks() && limit >= batchPages && (restarts || w.pages < p.walPages):
 		p.vacuum, err = t.vacuum(w, limit)
 		progress = true
@@ -36,8 +36,8 @@ func (t *trimmer) reclaim(w *writer, p *reclaimPlan, copied bool) (progress bool
 	}
 	// Truncate the WAL gradually. PRAGMA journal_size_limit would truncate gigabytes at once, during the
 	// commit of an entry.
-	wal := w.location.path + "-wal"
-	if size, keep := sizeOnDisk(wal), max(w.walBytes(), p.walBytes); size > keep {
+	wal := w.location.WAL()
+	if size, keep := dbfile.SizeOnDisk(wal), max(w.walBytes(), p.walBytes); size > keep {
 		return progress || size-stepWALBytes > keep, os.Truncate(wal, max(keep, size-stepWALBytes))
 	}
 	return progress, nil

@@ -179,7 +179,7 @@ func (w *twin) query(sql string) error {
 		return nil
 	}
 	s := session{w: w.w}
-	_, err := s.query(w.t.Context(), w.readers, &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}}, w.must)
+	_, err := s.query(w.t.Context(), w.Queries, &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}}, w.must)
 	return err
 }
 

@@ -24,8 +24,8 @@ type Allowed struct {
 // and forbidden statements. Anything that depends on the schema is decided when the statement is applied,
 // because earlier writes may still be in flight. The error is a *fault.Error, ctx.Err(), or a local
 // failure.
-func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed) error {
-	v := validation{s: s, script: x.Script, allowed: allowed}
+func (q *Queries) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed) error {
+	v := validation{q: q, script: x.Script, allowed: allowed}
 	defer v.close()
 	for i := range x.Statements {
 		statement := &x.Statements[i]
@@ -55,7 +55,7 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed
 
 // validation holds the state of one call of Validate.
 type validation struct {
-	s       *Store
+	q       *Queries
 	r       *Reader // opened lazily
 	script  bool
 	allowed Allowed
@@ -64,7 +64,7 @@ type validation struct {
 // open sets v.r to a new Reader. If the parameter begin is true, open also starts a read transaction and
 // loads the schema.
 func (v *validation) open(ctx context.Context, begin bool) (err error) {
-	if v.r, err = v.s.Reader(ctx); err != nil || !begin {
+	if v.r, err = v.q.Reader(ctx); err != nil || !begin {
 		return err
 	}
 	if err := v.r.Begin(0); err != nil {
@@ -81,7 +81,7 @@ func (v *validation) close() {
 }
 
 func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error {
-	if params, known := v.s.validated.get(x.SQL); known {
+	if params, known := v.q.validated.get(x.SQL); known {
 		return checkParams(params, len(x.Params))
 	}
 	if v.r == nil {
@@ -111,7 +111,7 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 		return f
 	}
 	if !v.script && !c.authorizer.temporary {
-		v.s.validated.put(x.SQL, params)
+		v.q.validated.put(x.SQL, params)
 	}
 	return checkParams(params, len(x.Params))
 }

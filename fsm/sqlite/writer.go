@@ -27,7 +27,9 @@ const (
 // writer then runs the earlier records of the entry again, with the same results. Before
 // record.FormatScheduled, the remaining records are refused once too many steps have been repeated.
 type writer struct {
-	location  location
+	location  dbfile.Location
+	usage     *dbfile.Usage
+	shrinking bool // true if a new file gets auto-vacuum
 	committed func(pages int, large bool)
 	c         *conn
 	space     int64 // the size of the connection's address space in bytes
@@ -85,14 +87,16 @@ const (
 )
 
 // openWriter opens the database at loc and begins the first transaction. committed is called
-// after each commit; see Store.afterCommit.
-func openWriter(loc location, committed func(pages int, large bool)) (*writer, error) {
+// after each commit; see WAL.afterCommit.
+func openWriter(
+	loc dbfile.Location, usage *dbfile.Usage, shrinking bool, committed func(pages int, large bool),
+) (*writer, error) {
 	space, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return nil, err
 	}
 	w := &writer{
-		location: loc, space: space, committed: committed,
+		location: loc, usage: usage, shrinking: shrinking, space: space, committed: committed,
 		ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
 	}
 	return w, w.connect()
@@ -109,7 +113,7 @@ func (w *writer) tryConnect() error {
 	}
 	c.host.SetHeapLimit(writerMemory)
 	c.authorizer.writer = true
-	if err := prepareDatabase(c, w.location.shrinking); err != nil {
+	if err := prepareDatabase(c, w.shrinking); err != nil {
 		return errors.Join(err, c.close())
 	}
 	c.db.WALHook(func(_ *sqlite3.Conn, _ string, pages int) error {

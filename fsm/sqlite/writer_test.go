@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 )
 
 // testWriter returns a writer of an empty database, and a function that runs a statement that
 // must succeed.
 func testWriter(t *testing.T) (*writer, func(sql string)) {
 	t.Helper()
-	w, err := openWriter(location{path: filepath.Join(t.TempDir(), "test.db")}, func(int, bool) {})
+	w, err := openWriter(dbfile.Location{Path: filepath.Join(t.TempDir(), "test.db")}, &dbfile.Usage{}, false, func(int, bool) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -225,7 +225,7 @@ func (h Handle) continueAt(after record.SQLPosition, now int64, f func(*transact
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	t := tb.find(h.id, h.owner)
-	if t == nil || !t.continuesAt(after, now) || h.s.db.Replaying() {
+	if t == nil || !t.continuesAt(after, now) || h.s.db.Queries.Replaying() {
 		return nil
 	}
 	f(t)
@@ -275,7 +275,7 @@ func (h Handle) Announced(index uint64) QueryFunc {
 func (h Handle) query(ctx context.Context, index uint64, q *sqlite.Query) (res record.SQLResult, err error) {
 	var reader *sqlite.Reader
 	if a, _ := h.peek(); a.lane == nil && !a.outdated {
-		if reader, err = h.s.db.Reader(ctx); err != nil {
+		if reader, err = h.s.db.Queries.Reader(ctx); err != nil {
 			return res, err
 		}
 		defer reader.Close()
@@ -285,7 +285,7 @@ func (h Handle) query(ctx context.Context, index uint64, q *sqlite.Query) (res r
 		var open bool
 		a, open = h.access()
 		switch {
-		case applied < index || h.s.db.Replaying():
+		case applied < index || h.s.db.Queries.Replaying():
 			err = errBehind
 		case !open:
 			err = ErrEnded

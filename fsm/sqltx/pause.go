@@ -65,7 +65,7 @@ func (tb *Table) notePause(waiter uint64) {
 	switch id := waiter &^ pauseMask; waiter & pauseMask {
 	case pauseBegins:
 		tb.pauses.begin(id)
-		tb.db.ShareLull()
+		tb.db.WAL.ShareLull()
 	case pauseEnds:
 		tb.pauses.end(id)
 	}

@@ -30,7 +30,7 @@ type turns struct {
 // e.Records must be set. The parameter now is the store's time at e. Rehearse changes no data, and must be
 // called between entries.
 func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (schedule record.Schedule, err error) {
-	if s.Table.holder != nil || s.db.Replaying() {
+	if s.Table.holder != nil || s.db.Queries.Replaying() {
 		return nil, nil
 	}
 	var rehearsal *sqlite.Rehearsal

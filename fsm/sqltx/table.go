@@ -339,7 +339,7 @@ func (tb *Table) noteWrites(c *record.Change, index uint64) {
 		return
 	}
 	pin := sync.OnceValue(tb.db.Pin)
-	full, pinned := tb.db.PinsFillDisk(), false
+	full, pinned := tb.db.Usage.PinsFillDisk(), false
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	for _, t := range tb.open {

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/host"
@@ -157,7 +157,7 @@ func (r *Rebuilder) Resume(sqlPath string) (*Plan, error) {
 func (r *Rebuilder) discard(sqlPath string) error {
 	err := r.RemoveDamaged()
 	if sqlPath != "" {
-		err = errors.Join(err, sqlite.RemoveQuarantined(sqlPath))
+		err = errors.Join(err, dbfile.RemoveQuarantined(sqlPath))
 	}
 	return err
 }
@@ -175,7 +175,7 @@ func (r *Rebuilder) setAside(name, sqlPath string) error {
 		}
 	}
 	if sqlPath != "" {
-		if err := sqlite.Quarantine(sqlPath); err != nil {
+		if err := dbfile.Quarantine(sqlPath); err != nil {
 			return err
 		}
 	}

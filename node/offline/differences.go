@@ -132,7 +132,7 @@ func (r *restore) differences() (*Differences, error) {
 	}
 	otherOutcomes := a.shifted || r.audit.Unpredicted
 	// A request that fails only in the replay does not reveal the tables of its remaining statements.
-	if (otherOutcomes || a.inSnapshot || a.hasRefusedStep()) && r.SQL().FileBytes() > 0 {
+	if (otherOutcomes || a.inSnapshot || a.hasRefusedStep()) && r.SQLUsage().FileBytes() > 0 {
 		all, err := tableNames(r.ctx, r.FSM)
 		if err != nil {
 			return nil, err

@@ -103,10 +103,9 @@ func tableNames(ctx context.Context, store *fsm.FSM) ([]string, error) {
 
 // column returns the first column of a query.
 func column(ctx context.Context, store *fsm.FSM, sql string) (values []string, err error) {
-	var tables *sqlite.Store
 	var now int64
-	store.View(func(v *fsm.View) { tables, now = v.SQL, v.Time })
-	reader, err := tables.Reader(ctx)
+	store.View(func(v *fsm.View) { now = v.Time })
+	reader, err := store.SQLQueries().Reader(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -248,7 +248,7 @@ func (r *restore) openStore() (err error) {
 		return fmt.Errorf("open store: %w", err)
 	}
 	if r.spill {
-		r.SQL().SetCacheLimit(cacheBytes)
+		r.SQLQueries().SetCacheLimit(cacheBytes)
 		r.Events().SetCacheLimit(cacheBytes)
 	}
 	return nil

@@ -50,7 +50,7 @@ func (c *caches) limit() {
 	budget := max(c.memory.ForCaches()-forUpdates, 0)
 	c.store.Cache().SetLimit(budget)
 	c.store.Events().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
-	c.store.SQL().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
+	c.store.SQLQueries().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
 }
 
 // balance distributes the memory among the caches.

@@ -104,8 +104,8 @@ func (r *Reserves) checkFree(bytes int64) error { return r.cfg.Disk.Check(bytes+
 // fits reports whether a snapshot of the given size can be received now, and restored to the given footprint. A restore
 // can use the space of this node's SQL database and its copy.
 func (r *Reserves) fits(bytes, footprint int64) bool {
-	sql := r.cfg.Store.SQL()
-	own := sql.CopiedBytes()
+	sql := r.cfg.Store.SQLUsage()
+	own := sql.Copy.Used()
 	if !sql.HasVolume() {
 		own += sql.UsedBytes()
 	}
@@ -114,7 +114,7 @@ func (r *Reserves) fits(bytes, footprint int64) bool {
 
 // fitsWithoutSQL reports whether a snapshot of the given size could be received after fsm.FSM.Vacate.
 func (r *Reserves) fitsWithoutSQL(bytes int64) bool {
-	sql := r.cfg.Store.SQL()
+	sql := r.cfg.Store.SQLUsage()
 	if sql.HasVolume() {
 		return r.checkFree(bytes) == nil
 	}
@@ -154,7 +154,7 @@ func (r *Reserves) isNeeded(ctx context.Context) bool {
 
 // capacity returns the disk space that would be free without this node's data.
 func (r *Reserves) capacity() int64 {
-	own := r.cfg.Disk.StoreBytes(r.cfg.Store.SQL().Path())
+	own := r.cfg.Disk.StoreBytes(r.cfg.Store.SQLUsage().Path())
 	r.cfg.Disk.Measure()
 	return own + r.cfg.Disk.Free()
 }
@@ -163,7 +163,7 @@ func (r *Reserves) capacity() int64 {
 func (r *Reserves) footprintOf(ctx context.Context, leader replication.Member) (bytes int64, known bool) {
 	info := r.ask(ctx, leader)
 	bytes = info.DiskFootprint
-	if r.cfg.Store.SQL().HasVolume() {
+	if r.cfg.Store.SQLUsage().HasVolume() {
 		bytes -= info.SQLBytes
 	}
 	return bytes, bytes > 0

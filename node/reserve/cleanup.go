@@ -142,7 +142,7 @@ func (c *cleaner) runRound(ctx context.Context) round {
 func (c *cleaner) shrinkHistory(spared int64) bool {
 	events, shortfall := c.Store.Events(), c.Disk.Shortfall()-spared
 	// A vacuum or a snapshot that would not fit anyway is no reason to give up the history. Both may use the reserve.
-	removable := events.Stats().Bytes + c.Store.Waste() + c.Store.SQL().UsedBytes()
+	removable := events.Stats().Bytes + c.Store.Waste() + c.Store.SQLUsage().UsedBytes()
 	hopeless := c.Disk.Available() >= space.Cleanup && shortfall > removable+space.Cleanup
 	if shortfall <= 0 || hopeless || events.Shrink(shortfall+space.Warning-space.Cleanup) == 0 {
 		return false

@@ -107,7 +107,7 @@ func (r *Reserves) measureDisk() {
 			"so deleting its vectors frees no space: use a larger disk", name, bytes>>20)
 	}
 	if disk.Available() < space.Warning {
-		use = disk.Explain(store.SQL().Path(), vacuum == "")
+		use = disk.Explain(store.SQLUsage().Path(), vacuum == "")
 	}
 	footprint := store.DiskFootprint()
 	r.disk.mu.Lock()

@@ -83,7 +83,7 @@ func (s memorySources) updateIndexes() (bytes int64) {
 func (s memorySources) log() int64     { return s.replica.Memory() }
 func (s memorySources) indexes() int64 { return s.store.Cache().Stats().Bytes }
 func (s memorySources) events() int64  { return s.store.Events().CacheBytes() }
-func (s memorySources) sql() int64     { return s.store.SQL().CacheBytes() }
+func (s memorySources) sql() int64     { return s.store.SQLQueries().CacheBytes() }
 
 // measure returns the sizes of all parts. used is the total memory in use, including cached indexes.
 func (s memorySources) measure(used int64) MemoryParts {

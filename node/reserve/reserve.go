@@ -239,7 +239,7 @@ func (r *Reserves) Resources() Resources {
 func (r *Reserves) Shortages() map[string]bool {
 	return map[string]bool{
 		"disk":     r.cfg.Disk.State() == space.Low,
-		"sql_disk": r.cfg.Store.SQL().Volume().Low(),
+		"sql_disk": r.cfg.Store.SQLUsage().Volume().Low(),
 		"memory":   r.cfg.Memory.Shortage() != "",
 	}
 }
@@ -265,6 +265,6 @@ func (r *Reserves) Caches() Caches {
 	return Caches{
 		Indexes:    store.Cache().Stats(),
 		EventBytes: store.Events().CacheBytes(),
-		SQLBytes:   store.SQL().CacheBytes(),
+		SQLBytes:   store.SQLQueries().CacheBytes(),
 	}
 }

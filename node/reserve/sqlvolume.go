@@ -19,7 +19,7 @@ const sqlVolumeAdvice = "drop or empty SQL tables, or use a larger disk"
 // AdmitSQL returns an error if the volumes of the SQL database have no room for rec, which this node is about to
 // propose.
 func (r *Reserves) AdmitSQL(rec []byte) error {
-	sql := r.cfg.Store.SQL()
+	sql := r.cfg.Store.SQLUsage()
 	refusal := r.sqlRefusal.Load()
 	if !sql.HasVolume() && refusal == nil || !writesSQL(rec) {
 		return nil
@@ -40,7 +40,7 @@ func (r *Reserves) AdmitSQL(rec []byte) error {
 
 // SQLIsLow reports whether AdmitSQL refuses statements that add data.
 func (r *Reserves) SQLIsLow() bool {
-	return r.sqlRefusal.Load() != nil || r.cfg.Store.SQL().Volume().Low()
+	return r.sqlRefusal.Load() != nil || r.cfg.Store.SQLUsage().Volume().Low()
 }
 
 // writesSQL reports whether rec has statements that write, as opposed to only beginning or ending a transaction.
@@ -66,7 +66,7 @@ func sqlRefusalOf(voters cluster.Voters) *fault.Error {
 
 // leaveLowSQLVolume hands the leadership over if a majority has room for SQL, but this node has none.
 func (r *Reserves) leaveLowSQLVolume(ctx context.Context, members []replication.MemberStatus) {
-	if !r.cfg.Members.Leads() || !r.cfg.Store.SQL().Volume().Low() {
+	if !r.cfg.Members.Leads() || !r.cfg.Store.SQLUsage().Volume().Low() {
 		return
 	}
 	voters := cluster.VotersOf(members)
@@ -80,7 +80,7 @@ func (r *Reserves) leaveLowSQLVolume(ctx context.Context, members []replication.
 // checkSQLVolume returns an error unless the leader's SQL database, which has at most the given size, could replace the
 // database on this node's volume. A leader before version 0.7 reports no size, and passes.
 func (r *Reserves) checkSQLVolume(ctx context.Context, leader replication.Member, atMost int64) error {
-	sql := r.cfg.Store.SQL()
+	sql := r.cfg.Store.SQLUsage()
 	if !sql.HasVolume() {
 		return nil
 	}
@@ -100,9 +100,9 @@ func (r *Reserves) checkSQLVolume(ctx context.Context, leader replication.Member
 
 // sqlVolumeWarning returns a warning if the volume of the SQL database is nearly full, and otherwise "".
 func (r *Reserves) sqlVolumeWarning() string {
-	sql := r.cfg.Store.SQL()
+	sql := r.cfg.Store.SQLUsage()
 	switch v := sql.Volume(); {
-	case sql.AwaitsVolume():
+	case sql.AwaitsVolume.Load():
 		return "the disk of the SQL database is full, and this node applies no changes until it has room"
 	case v.Available() < 2*v.Reserve():
 		return fmt.Sprintf("the disk of the SQL database has %d MiB free: below %d MiB, SQL that adds data is refused; %s",

@@ -41,7 +41,7 @@ func (r *Reserves) watchProgress(ctx context.Context) {
 // AwaitRescue replaces all other loops on a node that is stranded; see replication.Replica.Stranded. It returns true
 // when the node should try its restore again, and false once the node starts over or ctx ends.
 func (r *Reserves) AwaitRescue(ctx context.Context) (retry bool) {
-	disk, sql := r.cfg.Disk, r.cfg.Store.SQL()
+	disk, sql := r.cfg.Disk, r.cfg.Store.SQLUsage()
 	disk.Measure()
 	volume := sql.Volume()
 	for began, free := time.Now(), disk.Free(); task.Sleep(ctx, Interval); {
@@ -61,7 +61,7 @@ func (r *Reserves) AwaitRescue(ctx context.Context) (retry bool) {
 // lacksRoom reports whether the disk keeps this node from storing entries, applying them, or receiving a snapshot.
 func (r *Reserves) lacksRoom() bool {
 	if r.cfg.Replica.Applying() {
-		return r.cfg.Store.SQLTransactions().Stats().NoRoom || r.cfg.Store.SQL().AwaitsVolume()
+		return r.cfg.Store.SQLTransactions().Stats().NoRoom || r.cfg.Store.SQLUsage().AwaitsVolume.Load()
 	}
 	return !r.cfg.Replica.Installing() && (r.cfg.Disk.Full() || r.refusesSnapshot())
 }

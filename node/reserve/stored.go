@@ -32,7 +32,7 @@ func (r *Reserves) stored(scanned host.Stored) host.Stored {
 		stored.Tables = v.State.Size().Deleted + int64(v.Idempotency.Bytes)
 	})
 	stored.Transaction = int64(store.SQLTransactions().Stats().Held)
-	database, writer := store.SQL().Memory()
+	database, writer := store.SQLUsage().Memory()
 	stored.Data += database
 	stored.Outside += writer
 	if r.cfg.InMemory {

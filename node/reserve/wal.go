@@ -34,10 +34,10 @@ func awaitWAL(ctx context.Context, store *fsm.FSM, disk *space.Account, limit in
 	defer cancel()
 	progressed := time.Now()
 	for ok := true; ok; ok = task.Sleep(ctx, space.Poll) {
-		switch size := store.SQL().WALBytes(); {
-		case size <= limit || store.SQL().HasVolume() || disk.Shortfall()+size <= 0:
+		switch size := store.SQLUsage().WALBytes(); {
+		case size <= limit || store.SQLUsage().HasVolume() || disk.Shortfall()+size <= 0:
 			return
-		case store.SQL().WALWillShrink() && disk.State() < space.Stopped:
+		case store.SQLWAL().WillShrink() && disk.State() < space.Stopped:
 			progressed = time.Now()
 		case store.SQLTransactions().Stats().AwaitsRoom: // The statement holds the WAL, and waits for the cleaner.
 			return
