@@ -24,6 +24,11 @@ var sqliteRules = []struct {
 		allowed: func(path string) bool { return !strings.HasPrefix(path, "dbfile/") },
 		reason:  "package dbfile handles files without a connection",
 	},
+	{
+		code:    `\bos\.Truncate\(`,
+		allowed: func(path string) bool { return path == "restart.go" || strings.HasPrefix(path, "dbfile/") },
+		reason:  "only writer.truncateWAL may shorten the WAL",
+	},
 }
 
 // TestFloorPlanOfSQLite applies sqliteRules to the non-test files of fsm/sqlite and its subpackages.

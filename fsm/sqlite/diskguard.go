@@ -129,26 +129,18 @@ func (g *diskGuard) shouldStartOver() bool {
 }
 
 // shrinkWAL truncates the WAL to free the space of a background transaction, which must already have been
-// rolled back. Truncating is safe, because the writer holds SQLite's write lock, and readers use only
-// committed frames.
+// rolled back.
 func (g *diskGuard) shrinkWAL() error {
-	wal := g.w.location.WAL()
-	if g.walBytes == 0 || dbfile.SizeOnDisk(wal) <= g.walBytes {
+	if g.walBytes == 0 {
 		return nil
 	}
-	return os.Truncate(wal, g.walBytes)
+	return g.w.truncateWAL(g.walBytes)
 }
 
-// trimWAL frees the space that XFS has reserved after the end of the WAL. The writer must hold SQLite's write lock, so
-// that the file does not grow meanwhile.
+// trimWAL frees the space that XFS has reserved after the end of the WAL.
 func (w *writer) trimWAL() {
-	wal := w.location.WAL()
-	info, err := os.Stat(wal)
-	if err != nil {
-		return
-	}
-	if allocated, _ := durable.Allocated(info); allocated > info.Size()+idleWALBytes {
-		_ = os.Truncate(wal, info.Size()) // After a failure, the space merely counts as used.
+	if size := w.usage.WALBytes(); dbfile.AllocatedOnDisk(w.location.WAL()) > size+idleWALBytes {
+		_ = w.truncateWAL(size) // After a failure, the space merely counts as used.
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
@@ -151,13 +150,23 @@ func (k *WAL) copyAll(ctx context.Context) bool {
 func (k *WAL) truncate(w *writer) error {
 	return w.maintain(func(w *writer) error {
 		// Remove the unused end of the file first, because the checkpoint may need room to enlarge the database.
-		if wal := w.location.WAL(); w.pages > 0 && dbfile.SizeOnDisk(wal) > w.walBytes() {
-			if err := os.Truncate(wal, w.walBytes()); err != nil {
+		if w.pages > 0 {
+			if err := w.truncateWAL(w.walBytes()); err != nil {
 				return err
 			}
 		}
 		return k.restart(w, sqlite3.CHECKPOINT_TRUNCATE)
 	})
+}
+
+// truncateWAL frees the space of the WAL's file beyond size, which must include all committed frames and the frames of
+// the current transaction. Nobody uses the rest, because readers see only committed frames, and w holds SQLite's write
+// lock. No other function of the store may truncate the file.
+func (w *writer) truncateWAL(size int64) error {
+	if size > w.usage.WALBytes() {
+		return nil
+	}
+	return os.Truncate(w.location.WAL(), size)
 }
 
 // restart tries to restart the WAL with a checkpoint on w, and lets the waiting readers go on. It is called with mu

@@ -2,7 +2,6 @@ package sqlite
 
 import (
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -36,9 +35,8 @@ func (t *trimmer) reclaim(w *writer, p *reclaimPlan, copied bool) (progress bool
 	}
 	// Truncate the WAL gradually. PRAGMA journal_size_limit would truncate gigabytes at once, during the
 	// commit of an entry.
-	wal := w.location.WAL()
-	if size, keep := dbfile.SizeOnDisk(wal), max(w.walBytes(), p.walBytes); size > keep {
-		return progress || size-stepWALBytes > keep, os.Truncate(wal, max(keep, size-stepWALBytes))
+	if size, keep := w.usage.WALBytes(), max(w.walBytes(), p.walBytes); size > keep {
+		return progress || size-stepWALBytes > keep, w.truncateWAL(max(keep, size-stepWALBytes))
 	}
 	return progress, nil
 }
