@@ -121,11 +121,9 @@ func (g *diskGuard) findRoom(bytes int64) error {
 // shouldStartOver reports whether a lack of space calls for Lane.startOver, because earlier transactions have left a
 // long WAL. Once the commit is in the log, Store.rerunApproved empties the WAL instead.
 func (g *diskGuard) shouldStartOver() bool {
-	worthwhile := g.walBytes > busyWALBytes || g.walBytes > max(minDrainedBytes, g.total/maxDrainCost)
-	if g.w.usage.HasVolume() { // The WAL takes no space on the disk of the data directory.
-		worthwhile = g.volumeFull && g.walBytes > 2*volumeStep
-	}
-	return worthwhile && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
+	relievesDataDisk := g.w.usage.OnDataDisk(g.walBytes) > min(busyWALBytes, max(minDrainedBytes, g.total/maxDrainCost))
+	relievesVolume := g.volumeFull && g.walBytes > 2*volumeStep
+	return (relievesDataDisk || relievesVolume) && !g.startedOver && !g.lane.approved && g.lane.queries.Err() == nil
 }
 
 // shrinkWAL truncates the WAL to free the space of a background transaction, which must already have been

@@ -109,8 +109,8 @@ func (s *scratch) checkRoom() error {
 		}
 		s.checked = s.used + spaceStep
 	}
-	if s.disk.HasVolume() && s.used > s.checkedOnVolume {
-		if err := s.disk.CheckRoom(volumeStep, true); err != nil {
+	if s.used > s.checkedOnVolume {
+		if err := s.disk.ProbeVolume().Check(volumeStep, true); err != nil {
 			return err
 		}
 		s.checkedOnVolume = s.used + volumeStep

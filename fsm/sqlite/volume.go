@@ -42,12 +42,15 @@ func (s *Store) relieveVolume() error {
 // fatal.
 func (s *Store) AwaitVolume(schedule record.Schedule) error {
 	writes := func(t record.Turn) bool { return t.Verdict == record.VerdictKept }
-	if !s.Usage.HasVolume() || s.w == nil || !s.writerIsFree() || !slices.ContainsFunc(schedule, writes) {
+	if s.w == nil || !s.writerIsFree() || !slices.ContainsFunc(schedule, writes) {
 		return nil
 	}
 	defer s.Usage.AwaitsVolume.Store(false)
 	// Without a WAL, there is nothing left to wait for, so the entry may use the reserve.
-	fits := func() bool { return s.Usage.MeasureVolume().Check(0, s.Usage.WALBytes() == 0) == nil }
+	fits := func() bool {
+		v := s.Usage.MeasureVolume()
+		return v.Check(0, false) == nil || s.Usage.WALBytes() == 0 && v.Check(0, true) == nil
+	}
 	for !fits() {
 		if err := s.WAL.empty(s.w); err != nil || fits() {
 			return s.fatal(err)
@@ -64,7 +67,7 @@ func (s *Store) AwaitVolume(schedule record.Schedule) error {
 // spillToVolume writes the pages of the current entry to the WAL if the volume is tight. Unlike the commit, which
 // excludes readers, it can wait for room. An error is fatal.
 func (s *Store) spillToVolume() error {
-	if !s.Usage.HasVolume() || !s.Usage.VolumeIsTight(s.w.growth.pages()) {
+	if !s.Usage.VolumeIsTight(s.w.growth.pages()) {
 		return nil
 	}
 	defer s.w.writePatiently(s.waiting)()
@@ -86,9 +89,6 @@ func (w *writer) writePatiently(ctx context.Context) (end func()) {
 // vacuumPages returns how many pages one step of a vacuum may remove. Each can add four pages to the WAL, and a step
 // leaves half of the free space of a volume.
 func (w *writer) vacuumPages() int64 {
-	if !w.usage.HasVolume() {
-		return stepPages
-	}
 	return min(stepPages, w.usage.ProbeVolume().Free/2/(4*pageSize))
 }
 
@@ -124,6 +124,5 @@ func (g *diskGuard) checkVolume() {
 // mayOverflowVolume reports whether the changed pages in the cache might not fit on the volume. They must then be
 // written while the guard can still refuse the step.
 func (g *diskGuard) mayOverflowVolume() bool {
-	return g.w.usage.HasVolume() &&
-		g.w.usage.ProbeVolume().Check(g.w.c.host.Memory()+g.w.checkpointBytes(), false) != nil
+	return g.w.usage.MeasureVolumeWith(g.w.checkpointBytes).Check(g.w.c.host.Memory(), false) != nil
 }

@@ -105,7 +105,7 @@ func (a *Account) Headroom() int64 {
 // without causing a cleanup.
 func (a *Account) Shortfall() int64 {
 	if a == nil {
-		return -unlimited
+		return -Unlimited
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -40,8 +40,8 @@ const (
 
 	// near is the available space below which a measurement can be outdated within a second.
 	near = 4 * Reserve
-	// unlimited is the space of a nil Account. Sizes can be added to it without an overflow.
-	unlimited = math.MaxInt64 / 4
+	// Unlimited is the space of a nil Account. Sizes can be added to it without an overflow.
+	Unlimited = math.MaxInt64 / 4
 )
 
 // Account is the account of one disk. It is safe for concurrent use. A nil Account has unlimited space.
@@ -81,7 +81,7 @@ func (a *Account) Measure() {
 		owed = (*debt)()
 	}
 	owed += a.unwritten.Load()
-	free := int64(min(a.probe(), unlimited))
+	free := int64(min(a.probe(), Unlimited))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.free.Store(free)
@@ -102,7 +102,7 @@ func (a *Account) Refresh() {
 // Free returns the free bytes at the last measurement.
 func (a *Account) Free() int64 {
 	if a == nil {
-		return unlimited
+		return Unlimited
 	}
 	return a.free.Load()
 }
@@ -110,7 +110,7 @@ func (a *Account) Free() int64 {
 // Available returns Free minus Owed. It can be negative.
 func (a *Account) Available() int64 {
 	if a == nil {
-		return unlimited
+		return Unlimited
 	}
 	return a.available.Load()
 }

@@ -105,20 +105,14 @@ func (r *Reserves) checkFree(bytes int64) error { return r.cfg.Disk.Check(bytes+
 // can use the space of this node's SQL database and its copy.
 func (r *Reserves) fits(bytes, footprint int64) bool {
 	sql := r.cfg.Store.SQLUsage()
-	own := sql.Copy.Used()
-	if !sql.HasVolume() {
-		own += sql.UsedBytes()
-	}
+	own := sql.Copy.Used() + sql.OnDataDisk(sql.UsedBytes())
 	return r.checkFree(max(bytes, footprint-own)) == nil
 }
 
 // fitsWithoutSQL reports whether a snapshot of the given size could be received after fsm.FSM.Vacate.
 func (r *Reserves) fitsWithoutSQL(bytes int64) bool {
 	sql := r.cfg.Store.SQLUsage()
-	if sql.HasVolume() {
-		return r.checkFree(bytes) == nil
-	}
-	return r.checkFree(bytes-sql.UsedBytes()-sql.WALBytes()) == nil
+	return r.checkFree(bytes-sql.OnDataDisk(sql.UsedBytes()+sql.WALBytes())) == nil
 }
 
 // cleanForSnapshot lets the cleaner work until the snapshot fits, the cleaner gives up, or its time is over. It does not
@@ -162,10 +156,7 @@ func (r *Reserves) capacity() int64 {
 // footprintOf asks the leader once how much space a copy of its data needs on the disk of the data directory.
 func (r *Reserves) footprintOf(ctx context.Context, leader replication.Member) (bytes int64, known bool) {
 	info := r.ask(ctx, leader)
-	bytes = info.DiskFootprint
-	if r.cfg.Store.SQLUsage().HasVolume() {
-		bytes -= info.SQLBytes
-	}
+	bytes = info.DiskFootprint - info.SQLBytes + r.cfg.Store.SQLUsage().OnDataDisk(info.SQLBytes)
 	return bytes, bytes > 0
 }
 

@@ -19,12 +19,11 @@ const sqlVolumeAdvice = "drop or empty SQL tables, or use a larger disk"
 // AdmitSQL returns an error if the volumes of the SQL database have no room for rec, which this node is about to
 // propose.
 func (r *Reserves) AdmitSQL(rec []byte) error {
-	sql := r.cfg.Store.SQLUsage()
-	refusal := r.sqlRefusal.Load()
-	if !sql.HasVolume() && refusal == nil || !writesSQL(rec) {
+	if !writesSQL(rec) {
 		return nil
 	}
-	switch v := sql.Volume(); {
+	refusal := r.sqlRefusal.Load()
+	switch v := r.cfg.Store.SQLUsage().Volume(); {
 	case record.FreesSpace(rec):
 		refusal = v.Check(0, true)
 	case v.Low():
@@ -80,11 +79,7 @@ func (r *Reserves) leaveLowSQLVolume(ctx context.Context, members []replication.
 // checkSQLVolume returns an error unless the leader's SQL database, which has at most the given size, could replace the
 // database on this node's volume. A leader before version 0.7 reports no size, and passes.
 func (r *Reserves) checkSQLVolume(ctx context.Context, leader replication.Member, atMost int64) error {
-	sql := r.cfg.Store.SQLUsage()
-	if !sql.HasVolume() {
-		return nil
-	}
-	capacity := max(sql.VolumeCapacity(), 0)
+	capacity := max(r.cfg.Store.SQLUsage().VolumeCapacity(), 0)
 	if atMost <= capacity {
 		return nil
 	}

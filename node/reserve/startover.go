@@ -2,7 +2,6 @@ package reserve
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/space"
@@ -70,7 +69,7 @@ func (r *Reserves) lacksRoom() bool {
 // can do without it.
 func (r *Reserves) startingOverHelps(ctx context.Context) bool {
 	leader, found := r.findLeader(ctx)
-	if !found || r.checkSQLVolume(ctx, leader, math.MaxInt64) != nil {
+	if !found || r.checkSQLVolume(ctx, leader, space.Unlimited) != nil {
 		return false
 	}
 	footprint, known := r.footprintOf(ctx, leader)

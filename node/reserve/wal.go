@@ -32,10 +32,10 @@ func AwaitWAL(ctx context.Context, store *fsm.FSM, disk *space.Account) {
 func awaitWAL(ctx context.Context, store *fsm.FSM, disk *space.Account, limit int64) {
 	ctx, cancel := context.WithTimeout(ctx, longestWALWait)
 	defer cancel()
-	progressed := time.Now()
+	sql, progressed := store.SQLUsage(), time.Now()
 	for ok := true; ok; ok = task.Sleep(ctx, space.Poll) {
-		switch size := store.SQLUsage().WALBytes(); {
-		case size <= limit || store.SQLUsage().HasVolume() || disk.Shortfall()+size <= 0:
+		switch size := sql.OnDataDisk(sql.WALBytes()); {
+		case size <= limit || disk.Shortfall()+size <= 0:
 			return
 		case store.SQLWAL().WillShrink() && disk.State() < space.Stopped:
 			progressed = time.Now()

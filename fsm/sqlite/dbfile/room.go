@@ -15,52 +15,56 @@ const (
 // HasVolume reports whether the database is on another file system than the data directory.
 func (u *Usage) HasVolume() bool { return u.volume != nil }
 
-// Volume measures the volume of the database, and returns the zero value unless HasVolume is true. The WAL counts as
-// free space, because it gives way to a statement that needs the room.
-func (u *Usage) Volume() space.Volume {
+// OnDataDisk returns how many of the given bytes of the database and its WAL are on the disk of the data directory.
+func (u *Usage) OnDataDisk(bytes int64) int64 {
+	if u.HasVolume() {
+		return 0
+	}
+	return bytes
+}
+
+// ProbeVolume returns the size and the free space of the database's volume. A database without a volume gets unlimited
+// space and no reserve, so that all checks of the result pass.
+func (u *Usage) ProbeVolume() space.Volume {
 	if !u.HasVolume() {
-		return space.Volume{}
+		return space.Volume{Free: space.Unlimited}
 	}
-	v := u.MeasureVolume()
-	if v.Check(0, true) == nil { // Even a statement that is refused needs room for its result.
-		v.Free += u.WALBytes()
+	return u.volume()
+}
+
+// MeasureVolume is like ProbeVolume, but also reports what the next checkpoint needs.
+func (u *Usage) MeasureVolume() space.Volume { return u.MeasureVolumeWith(u.checkpointDebt) }
+
+// MeasureVolumeWith is like ProbeVolume, but sets Owed to the result of owed, which it calls only if there is a volume.
+func (u *Usage) MeasureVolumeWith(owed func() int64) space.Volume {
+	var bytes int64
+	if u.HasVolume() {
+		bytes = owed() // The debt is read first, so that bytes which are being written count twice rather than not at all.
 	}
+	v := u.ProbeVolume()
+	v.Owed = bytes
 	return v
 }
 
-// ProbeVolume returns the size and the free space of the volume. HasVolume must be true.
-func (u *Usage) ProbeVolume() space.Volume { return u.volume() }
-
-// MeasureVolume is like ProbeVolume, but also reports what the next checkpoint needs.
-func (u *Usage) MeasureVolume() space.Volume {
-	owed := u.checkpointDebt()
-	v := u.volume()
-	v.Owed = owed
+// Volume is like MeasureVolume, but counts the WAL as free space, because it gives way to a statement that needs the room.
+func (u *Usage) Volume() space.Volume {
+	v := u.MeasureVolume()
+	if u.HasVolume() && v.Check(0, true) == nil { // Even a statement that is refused needs room for its result.
+		v.Free += u.WALBytes()
+	}
 	return v
 }
 
 // VolumeIsTight reports whether an entry that adds the given number of pages could reach the reserve of the volume.
 // Each new page takes space both in the WAL and in the database file.
 func (u *Usage) VolumeIsTight(pages int64) bool {
-	if !u.HasVolume() {
-		return false
-	}
 	v := u.MeasureVolume()
 	return v.Available() < v.Reserve()+quickBytes+2*max(pages, 0)*PageSize
 }
 
-// walCrowdsVolume reports whether a WAL with the given number of pages takes space that the volume lacks.
-func (u *Usage) walCrowdsVolume(pages int64) bool {
-	if !u.HasVolume() {
-		return false
-	}
-	v := u.MeasureVolume()
-	return v.Low() && pages*PageSize > v.Reserve()/2
-}
-
 // CheckRoom is like space.Account.Check for the disk that holds the database file.
 func (u *Usage) CheckRoom(bytes int64, frees bool) error {
-	if u.volume == nil {
+	if !u.HasVolume() {
 		return u.Space.Check(bytes, frees)
 	}
 	if f := u.volume().Check(bytes, frees); f != nil {
@@ -69,10 +73,9 @@ func (u *Usage) CheckRoom(bytes int64, frees bool) error {
 	return nil
 }
 
-// VolumeCapacity returns the size of the largest database that could replace this one on its volume. HasVolume must be
-// true.
+// VolumeCapacity returns the size of the largest database that could replace this one on its volume.
 func (u *Usage) VolumeCapacity() int64 {
-	v := u.volume()
+	v := u.ProbeVolume()
 	for _, suffix := range []string{"", "-wal", quarantineSuffix, quarantineSuffix + "-wal"} {
 		v.Free += AllocatedOnDisk(u.loc.Path + suffix)
 	}
@@ -91,9 +94,8 @@ func (u *Usage) DiskIsShort() bool {
 // growing while any Pin exists. The result is true if the WAL is too long, or if it leaves so little disk
 // space that the node is about to refuse all writes.
 func (u *Usage) PinsFillDisk() bool {
-	pages := u.WALPages()
-	if u.HasVolume() {
-		return pages > MaxPinnedPages || u.walCrowdsVolume(pages)
-	}
-	return pages > MaxPinnedPages || pages > RestartPages && u.Space.Check(pinMargin, false) != nil
+	wal, v := u.WALPages()*PageSize, u.MeasureVolume()
+	fillsVolume := v.Low() && wal > v.Reserve()/2
+	fillsDataDisk := u.OnDataDisk(wal) > RestartPages*PageSize && u.Space.Check(pinMargin, false) != nil
+	return wal > MaxPinnedPages*PageSize || fillsVolume || fillsDataDisk
 }
