@@ -137,6 +137,13 @@ func (c *conn) abandon() error {
 	return c.host.Free()
 }
 
+// unlessAbandoned calls cleanUp if the engine still exists.
+func (c *conn) unlessAbandoned(cleanUp func()) {
+	if !c.abandoned {
+		cleanUp()
+	}
+}
+
 // closeStatement closes a statement, and ignores a panic of the engine.
 func closeStatement(s *sqlite3.Stmt) {
 	var err error

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -68,6 +69,7 @@ type budget struct {
 	end      time.Time     // the end of the request's own timeout, or zero if it has none
 	paused   time.Duration // the pauses for which deadline already allows
 	lifted   bool          // true if the request's own timeout replaces the default limits
+	evicted  atomic.Bool   // set by Reader.watchSpace
 	timedOut bool          // the query was canceled or its deadline has passed
 }
 
@@ -138,7 +140,7 @@ func (b *budget) Err() error {
 	if b.deadline.IsZero() {
 		return b.Context.Err()
 	}
-	if b.Context.Err() != nil || b.isLate() {
+	if b.evicted.Load() || b.Context.Err() != nil || b.isLate() {
 		b.timedOut = true
 		return context.DeadlineExceeded
 	}

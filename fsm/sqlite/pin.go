@@ -57,10 +57,7 @@ func (q *Queries) revokePins() {
 	for p := range pins {
 		select {
 		case r := <-p.reader:
-			if r.c != nil {
-				r.drop()
-			}
-			q.lulls.Leave(r.use)
+			r.revoke()
 			p.reader <- r
 		default:
 		}

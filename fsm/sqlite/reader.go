@@ -35,7 +35,7 @@ type Queries struct {
 	validated validated
 	replaying atomic.Bool // see Replaying
 	corrupted atomic.Bool // see CheckCorruption
-	// demands counts the attempts to empty the WAL for lack of disk space. Each ends the lingering streams.
+	// demands counts the attempts to empty the WAL for lack of disk space. Each makes long readers give way.
 	demands atomic.Uint64
 
 	streams chan struct{} // semaphore of streaming queries
@@ -87,6 +87,9 @@ type Reader struct {
 	version watch.Version
 	// schemaDue is true from Begin until loadSchema has succeeded.
 	schemaDue bool
+
+	// busy is held while a statement runs, except while a stream passes a row to its Sink.
+	busy sync.Mutex
 
 	hasPlace     atomic.Bool  // true while the reader counts in readers.streams
 	scratchBytes atomic.Int64 // the size of a stream's temporary files, as of its latest row

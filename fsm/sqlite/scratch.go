@@ -100,8 +100,8 @@ func (s *scratch) reserve(bytes int64) error {
 	return nil
 }
 
-// checkRoom returns an error unless the next writes fit. Queries may use the reserve of the database's own volume. They
-// must still leave the reserve of the data directory, because subvolumes may share their free space.
+// checkRoom returns an error unless the next writes fit. Even on the database's own volume, queries must leave the
+// reserve of the data directory, because subvolumes may share their free space.
 func (s *scratch) checkRoom() error {
 	if s.used > s.checked {
 		if err := s.disk.Space.Check(spaceStep, false); err != nil {
@@ -110,7 +110,7 @@ func (s *scratch) checkRoom() error {
 		s.checked = s.used + spaceStep
 	}
 	if s.used > s.checkedOnVolume {
-		if err := s.disk.ProbeVolume().Check(volumeStep, true); err != nil {
+		if err := s.disk.CheckScratch(s.used, volumeStep); err != nil {
 			return err
 		}
 		s.checkedOnVolume = s.used + volumeStep
@@ -176,6 +176,7 @@ func (f *scratchFile) shrink(size int64) {
 		f.size = size
 		if f.counts {
 			f.s.used -= freed
+			f.s.checked, f.s.checkedOnVolume = min(f.s.checked, f.s.used+spaceStep), 0
 		}
 	}
 }

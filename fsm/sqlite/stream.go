@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -75,7 +76,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	out.Head(columns, types)
 	c.db.SetInterrupt(left)
 	defer c.db.SetInterrupt(context.Background())
-	defer c.host.StopMeter()
+	defer c.unlessAbandoned(c.host.StopMeter)
 	raw := make([]any, len(columns))
 	startPages := r.readers.usage.WALPages()
 	for {
@@ -95,12 +96,20 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 			return errWALPinned
 		}
 		r.scratchBytes.Store(c.scratch.used)
-		if out.Row(row) {
-			if err := out.Flush(); err != nil {
-				return err
-			}
+		if err := r.pass(row, out); err != nil || left.evicted.Load() {
+			return cmp.Or[error](err, errEvicted)
 		}
 	}
+}
+
+// pass passes a row to out, which may block. The query can be evicted meanwhile, and then has no connection.
+func (r *Reader) pass(row []record.SQLValue, out Sink) error {
+	r.busy.Unlock()
+	defer r.busy.Lock()
+	if out.Row(row) {
+		return out.Flush()
+	}
+	return nil
 }
 
 var errWrites = &fault.Error{
@@ -111,6 +120,9 @@ var errWrites = &fault.Error{
 
 // run compiles a read-only statement and calls fn to run it.
 func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
+	if !r.borrowed {
+		defer r.watchSpace(left)()
+	}
 	defer guardEngine(&err)()
 	if err := r.sizeCache(); err != nil {
 		return err
@@ -128,7 +140,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	if err != nil {
 		return err
 	}
-	defer c.statements.release(s)
+	defer c.unlessAbandoned(func() { c.statements.release(s) })
 	if !s.reads() {
 		return errWrites
 	}
@@ -147,10 +159,12 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 // explain converts the error of a query to a *fault.Error for the client, if the cause is the statement
 // itself or a full disk. Other errors are failures of this machine, and are not converted.
 func (r *Reader) explain(left *budget, err error) error {
-	if err == nil {
-		return nil
-	}
-	if errors.Is(err, sqlite3.INTERRUPT) && left.timedOut {
+	switch interrupted := errors.Is(err, sqlite3.INTERRUPT); {
+	case err == nil || r.c == nil:
+		return err
+	case interrupted && left.evicted.Load():
+		return errEvicted
+	case interrupted && left.timedOut:
 		return left.errLate()
 	}
 	switch f, lost := r.c.classify(err); {

@@ -1,6 +1,9 @@
 package dbfile
 
-import "github.com/kissvdb/kissvdb/internal/space"
+import (
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/space"
+)
 
 const (
 	// MaxPinnedPages is how many pages the WAL may grow by while a reader prevents it from restarting.
@@ -8,6 +11,8 @@ const (
 	// pinMargin is the free disk space, on top of the reserve, that is required to keep old versions of the database
 	// readable. The WAL cannot restart while such versions are kept, so it keeps growing.
 	pinMargin = 32 << 20
+	// minorBytes is the space that a reader may hold even on a short disk, unless the reserve is small too.
+	minorBytes = 4 << 20
 	// quickBytes is a generous estimate of how much of the database the quick requests of an entry overwrite.
 	quickBytes = 16 << 20
 )
@@ -23,28 +28,23 @@ func (u *Usage) OnDataDisk(bytes int64) int64 {
 	return bytes
 }
 
-// ProbeVolume returns the size and the free space of the database's volume. A database without a volume gets unlimited
-// space and no reserve, so that all checks of the result pass.
-func (u *Usage) ProbeVolume() space.Volume {
+// MeasureVolumeWith measures the database's volume, and calls owed for its debt. A database without a volume gets
+// unlimited space and no reserve, so that all checks of the result pass.
+func (u *Usage) MeasureVolumeWith(owed func() int64) space.Volume {
 	if !u.HasVolume() {
 		return space.Volume{Free: space.Unlimited}
 	}
-	return u.volume()
-}
-
-// MeasureVolume is like ProbeVolume, but also reports what the next checkpoint needs.
-func (u *Usage) MeasureVolume() space.Volume { return u.MeasureVolumeWith(u.checkpointDebt) }
-
-// MeasureVolumeWith is like ProbeVolume, but sets Owed to the result of owed, which it calls only if there is a volume.
-func (u *Usage) MeasureVolumeWith(owed func() int64) space.Volume {
-	var bytes int64
-	if u.HasVolume() {
-		bytes = owed() // The debt is read first, so that bytes which are being written count twice rather than not at all.
-	}
-	v := u.ProbeVolume()
-	v.Owed = bytes
+	debt := owed() // The debt is read first, so that bytes which are being written count twice rather than not at all.
+	v := u.volume()
+	v.Owed = debt
 	return v
 }
+
+// MeasureVolume is MeasureVolumeWith for the debt of the next checkpoint.
+func (u *Usage) MeasureVolume() space.Volume { return u.MeasureVolumeWith(u.checkpointDebt) }
+
+// ProbeVolume is MeasureVolumeWith for no debt.
+func (u *Usage) ProbeVolume() space.Volume { return u.MeasureVolumeWith(func() int64 { return 0 }) }
 
 // Volume is like MeasureVolume, but counts the WAL as free space, because it gives way to a statement that needs the room.
 func (u *Usage) Volume() space.Volume {
@@ -98,4 +98,49 @@ func (u *Usage) PinsFillDisk() bool {
 	fillsVolume := v.Low() && wal > v.Reserve()/2
 	fillsDataDisk := u.OnDataDisk(wal) > RestartPages*PageSize && u.Space.Check(pinMargin, false) != nil
 	return wal > MaxPinnedPages*PageSize || fillsVolume || fillsDataDisk
+}
+
+// measureDisk measures the disk that holds the database, whichever kind it is.
+func (u *Usage) measureDisk() space.Volume {
+	if u.HasVolume() || u.loc.Path == "" {
+		return u.MeasureVolume()
+	}
+	u.Space.Refresh()
+	return space.Volume{Free: u.Space.Free(), Owed: u.Space.Owed(), Total: space.Unlimited}
+}
+
+// crowds reports whether a reader that holds the given bytes leaves too little space above the reserve of v.
+func crowds(v space.Volume, held int64) bool {
+	return v.Available() < v.Reserve()+min(held, v.Reserve()/2, pinMargin)
+}
+
+// ReaderFillsDisk reports whether a long reader must end, so that the WAL and the free pages return their space.
+// outdated is true if there was a commit since the reader began, and demanded if a write has just lacked room.
+func (u *Usage) ReaderFillsDisk(outdated, demanded bool) bool {
+	v, held := u.measureDisk(), u.WALPages()*PageSize
+	if held == 0 || v.Free+u.WALBytes()-held < u.checkpointDebt() { // The WAL would stay without the reader.
+		return false
+	}
+	if outdated {
+		held += u.UnusedBytes()
+	}
+	return u.AwaitsVolume.Load() || held > min(minorBytes, v.Reserve()/8) && (demanded || crowds(v, held))
+}
+
+// ScratchFillsDisk reports whether writes are about to be refused only because a query has temporary files of the given size.
+func (u *Usage) ScratchFillsDisk(held int64) bool { return u.scratchFills(u.measureDisk(), held) }
+
+func (u *Usage) scratchFills(v space.Volume, held int64) bool {
+	return held > 0 && crowds(v, held) && (u.AwaitsVolume.Load() || v.Available()+held+u.WALBytes() >= v.Reserve())
+}
+
+// CheckScratch returns an error unless a query that holds temporary files on the volume may write more bytes to them.
+// The query may use the reserve only if writes are refused anyway.
+func (u *Usage) CheckScratch(held, more int64) error {
+	if v := u.MeasureVolume(); u.scratchFills(v, held) || u.ProbeVolume().Check(more, true) != nil {
+		return fault.New(fault.InsufficientStorage,
+			"the disk of the SQL database has %d MiB free and keeps %d MiB for writes, which leaves no room for the "+
+				"query's temporary files: add an index that avoids the sort, or use a larger disk", v.Free>>20, v.Reserve()>>20)
+	}
+	return nil
 }
