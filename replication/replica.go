@@ -257,6 +257,10 @@ func (r *Replica) wire(reroute task.Signal) {
 		Raft: r.raft, Roster: roster, Leadership: leadership, Port: r.port, Applied: applied,
 		LastStored: r.storage.Log.Last, SnapshotTurn: func() int32 { return r.Snapshots.Turn() },
 		HandOver: r.handover.To, OnConfirmed: r.monitor.Confirmed, Halted: r.Halter.Err, Tasks: r.tasks, Logger: log,
+		ConfirmLeader: func(ctx context.Context) error {
+			_, err := r.index.ServeIndex(ctx, cfg.ID, nil)
+			return err
+		},
 	}
 	r.Gossip = membership.NewGossip(members)
 	r.Members = membership.NewAdmin(members, r.Gossip)

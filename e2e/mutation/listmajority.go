@@ -17,7 +17,7 @@ var majorityMutations = []mutation{
 		name:   "demote-needed",
 		breaks: "a voter is demoted only if the other voters have a quorum",
 		file:   "replication/membership/votes.go",
-		old:    "a.releaseVoter(ctx, id)",
+		old:    "a.releaseVoter(ctx, id, 0)",
 		new:    "ctx.Err()",
 		by:     test("replication", "TestNeededVoterIsNotDemoted"), says: "on n1",
 	},

@@ -38,7 +38,7 @@ var shortageMutations = []mutation{
 		name:   "full-for-leaders",
 		breaks: "nodes on full disks serve reads after a restart",
 		file:   "replication/consensus/transport.go",
-		old:    "return !opens || size > maxOpeningBytes",
+		old:    "return !opens || size > MaxOpeningBytes",
 		new:    "return !opens || size >= 0",
 		by:     test("e2e", "TestStartOnFullDisks"), says: "a read on n",
 	},

@@ -62,6 +62,16 @@ func (r *Raft) AssumeCommitted(at session.Position) {
 // the commit index, so a member that has restarted no longer knows it.
 func (r *Raft) ResendCommit(id string) { r.transport.followers.resetNotified(raft.ServerID(id)) }
 
+// ChangesMembers reports whether the log may hold a configuration that is not committed yet.
+func (r *Raft) ChangesMembers() bool {
+	for index := r.LastIndex(); index > r.CommitIndex(); index-- {
+		if e := r.readEntry(index); e == nil || e.Type == raft.LogConfiguration {
+			return true
+		}
+	}
+	return false
+}
+
 // commits propagates the commit index sooner than raft would. On a follower it passes known commits to
 // raft, and on the leader it announces commits to the followers.
 type commits struct {

@@ -78,6 +78,23 @@ func (f *followers) isUnreachable(id raft.ServerID, term uint64) bool {
 	return f.of(id, term).unreachable
 }
 
+// LacksAtMost reports, on the leader, whether the entries up to index that the member with the given id has not stored
+// take at most limit bytes.
+func (r *Raft) LacksAtMost(id string, index uint64, limit int) bool {
+	f := r.transport.followers
+	f.mu.Lock()
+	stored := f.of(raft.ServerID(id), r.CurrentTerm()).match
+	f.mu.Unlock()
+	for ; index > stored; index-- {
+		e := r.readEntry(index)
+		if e == nil || len(e.Data) > limit {
+			return false
+		}
+		limit -= len(e.Data)
+	}
+	return true
+}
+
 // failed records that a message to the member with the given id has failed with err.
 func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 	f.mu.Lock()

@@ -165,8 +165,8 @@ func asksForVote(command any) bool {
 // reach the log store, because a failed write to the log ends the process.
 var errNoRoom = errors.New("replication: no room for entries on this node's disk")
 
-// maxOpeningBytes limits the total size of a new leader's first entries that a node accepts even with a full disk.
-const maxOpeningBytes = 256 << 10
+// MaxOpeningBytes is how much a node with a full disk accepts to get a new leader's first entry or a configuration.
+const MaxOpeningBytes = 256 << 10
 
 // needsRoom reports whether command carries entries that a node with a full disk must refuse. The first
 // entries of a new leader are exempt: they are small enough for the preallocated log segment, and a
@@ -182,7 +182,7 @@ func needsRoom(command any) bool {
 	}
 	last := req.Entries[len(req.Entries)-1]
 	opens := last.Type != raft.LogCommand || len(last.Data) > 0 && last.Data[0] == session.EntryOpening
-	return !opens || size > maxOpeningBytes
+	return !opens || size > MaxOpeningBytes
 }
 
 // inject passes a message to raft as if it had come from the network.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 
@@ -251,7 +252,7 @@ func (a *Admin) remove(ctx context.Context, id string) error {
 	if a.cfg.elastic() && a.runs(ctx, a.cfg.Roster.Member(gone)) {
 		return fault.New(fault.InvalidArgument, "%s runs, and would join again because of CLUSTER_ELASTIC: stop it", id)
 	}
-	if err := a.releaseVoter(ctx, id); err != nil {
+	if err := a.releaseVoter(ctx, id, consensus.MaxOpeningBytes); err != nil {
 		return err
 	}
 	index, err := a.cfg.Roster.Remove(ctx, id)
@@ -279,7 +280,7 @@ func (a *Admin) exclusively(ctx context.Context, change func() error) error {
 
 // demote makes the voter with the given id a non-voter, and records that an operator asked for it.
 func (a *Admin) demote(ctx context.Context, id string) error {
-	if err := a.releaseVoter(ctx, id); err != nil {
+	if err := a.releaseVoter(ctx, id, consensus.MaxOpeningBytes); err != nil {
 		return err
 	}
 	if err := a.cfg.Roster.Demote(ctx, id); err != nil {
@@ -291,23 +292,28 @@ func (a *Admin) demote(ctx context.Context, id string) error {
 // releaseVoter prepares the removal or demotion of the voter with the given id. It fails if the remaining
 // voters would have no quorum. If id is this leader, it transfers the leadership and returns
 // consensus.ErrNotLeader, so that the request is retried on the next leader.
-func (a *Admin) releaseVoter(ctx context.Context, id string) error {
+//
+// A voter that answers may be unable to store the change, for example on a full disk. It therefore counts only once it
+// lacks at most slack bytes of the log as of this call. It need not have applied that log.
+func (a *Admin) releaseVoter(ctx context.Context, id string, slack int) error {
 	if !a.cfg.Roster.IsVoter(id) {
 		return nil
 	}
 	probing, cancel := a.cfg.Port.WithTimeout(ctx, a.cfg.Timeouts.Enqueue/2, peer.NestedTrips)
 	defer cancel()
-	left, up := a.countVoters(probing, id)
+	last := a.cfg.Raft.LastIndex()
+	left, up := a.countVoters(probing, id, last, slack)
 	// Count again until the timeout, because a busy voter may be too slow to answer the first time.
 	for up < election.Majority(left) && left > 0 && task.Sleep(probing, retryPause) {
-		left, up = a.countVoters(probing, id)
+		left, up = a.countVoters(probing, id, last, slack)
 	}
 	switch {
 	case left == 0:
 		return fault.New(fault.InvalidArgument, "%s is the last voter", id)
 	case up < election.Majority(left):
-		return fault.New(fault.InvalidArgument, "%s is needed for a quorum: of the other %d voters only %d are up. "+
-			"First start the voters that are down, or remove them if they are lost", id, left, up)
+		return fault.New(fault.InvalidArgument, "%s is needed for a quorum: of the other %d voters only %d are up "+
+			"and have caught up. First start the voters that are down, free their disks, or remove them if they are lost",
+			id, left, up)
 	case id != a.cfg.ID:
 		return nil
 	}
@@ -317,17 +323,13 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	return consensus.ErrNotLeader
 }
 
-// countVoters returns the number of voters other than id, and how many of them are reachable.
+// countVoters returns the number of voters other than id, and how many of them count for releaseVoter.
 // It waits for no other member, because a leader that needs the voter id must demote it before the lease ends.
-func (a *Admin) countVoters(ctx context.Context, id string) (all, up int) {
-	var voters []raft.Server
-	for _, s := range a.cfg.Roster.Servers() {
-		if s.Suffrage == raft.Voter && string(s.ID) != id {
-			voters = append(voters, s)
-		}
-	}
+func (a *Admin) countVoters(ctx context.Context, id string, last uint64, slack int) (all, up int) {
+	excluded := func(s raft.Server) bool { return s.Suffrage != raft.Voter || string(s.ID) == id }
+	voters := slices.DeleteFunc(slices.Clone(a.cfg.Roster.Servers()), excluded)
 	for _, m := range a.statusOf(ctx, voters) {
-		if m.Reachable {
+		if m.Reachable && (m.ID == a.cfg.ID || a.cfg.Raft.LacksAtMost(m.ID, last, slack)) {
 			up++
 		}
 	}

@@ -93,9 +93,12 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 	switch {
 	case req.Fresh && voter:
 		return false, a.suspend(ctx, m.ID)
-	case !ok || !voter && (moved || req.Fresh):
-		// The demotion of a fresh node may still be uncommitted. Raft commits this change only after that demotion.
+	case !ok || !voter && moved:
 		return false, roster.AddNonvoter(ctx, m)
+	case req.Fresh && a.cfg.Raft.ChangesMembers(): // That change may be the node's demotion.
+		return false, fault.New(fault.Timeout, "the last change of the members is not committed yet")
+	case req.Fresh: // A later leader could have promoted the node.
+		return false, a.cfg.ConfirmLeader(ctx)
 	case voter && moved:
 		return false, roster.AddVoter(ctx, m)
 	case voter && !req.Voter:

@@ -121,6 +121,8 @@ type Config struct {
 	SnapshotTurn func() int32
 	// HandOver transfers the leadership to the best successor that the choice allows.
 	HandOver func(context.Context, election.Choice) (asked string, err error)
+	// ConfirmLeader fails unless a majority confirms that this node still leads. It writes nothing to the log.
+	ConfirmLeader func(context.Context) error
 	// Halted returns an error once this node has halted, and nil until then.
 	Halted func() error
 	// OnConfirmed is called when this node becomes eligible for election.

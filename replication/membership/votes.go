@@ -21,7 +21,7 @@ import (
 // It fails if the remaining voters have no quorum. The demotion could then never commit, but this node would use it
 // anyway, and would not count the member's vote even if the member came back with its data.
 func (a *Admin) suspend(ctx context.Context, id string) error {
-	if err := a.releaseVoter(ctx, id); err != nil {
+	if err := a.releaseVoter(ctx, id, 0); err != nil {
 		return err
 	}
 	a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", id)
