@@ -190,6 +190,30 @@ func TestDelayedWritesCancelNoFullBackup(t *testing.T) {
 	testenv.Eventually(t, "the handover", func() bool { return !leader.Members.Leads() })
 }
 
+// TestHandoverFailsFullBackup checks that the next leader reports an interrupted backup, pauses, and counts on.
+func TestHandoverFailsFullBackup(t *testing.T) {
+	t.Parallel()
+	target, unlock := lockedTarget(t)
+	leader, successors := openRoomCluster(t, func(cfg *Config) {
+		cfg.Backup.To, cfg.Backup.Interval = target, time.Hour
+	})
+	testenv.Eventually(t, "a full backup begins", leader.Backups.NeedsLeadership)
+	if err := leader.Members.TransferLeadership(timeout(t), successors[0].Members.Self()); err != nil {
+		t.Fatal(err)
+	}
+	next := successors[0].Backups
+	warning := func() string { return next.Checks()[1].Warning }
+	testenv.Eventually(t, "the backup has failed", func() bool { return strings.Contains(warning(), "interrupted") })
+	failed := next.Progress().Attempts
+	testenv.Eventually(t, "the next attempt", next.NeedsLeadership)
+	began := next.Progress().Attempts
+	if began.Count != failed.Count+1 || began.Changed.Sub(failed.Changed) < max(failed.Pause, time.Second) {
+		t.Errorf("the attempt %+v follows %+v", began, failed)
+	}
+	unlock()
+	testenv.Eventually(t, "the warning ends", func() bool { return warning() == "" })
+}
+
 // TestVacatedNodeReopens gives an entry to a follower that has made room for a snapshot, as a new leader with a longer
 // log does.
 func TestVacatedNodeReopens(t *testing.T) {

@@ -5,6 +5,7 @@
 //	source.go      what a node provides, and how a snapshot becomes a backup
 //	continuous.go  a node's part in the continuous backup, as leader or follower
 //	writer.go      writes log runs and full backups to the repository
+//	attempts.go    the pause after full backups that a change of the leader has interrupted
 package backup
 
 import (

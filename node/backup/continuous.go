@@ -51,7 +51,8 @@ type Progress struct {
 	Time  time.Time `json:"time"`
 	Error string    `json:"error,omitempty"`
 
-	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
+	FullError string   `json:"full_error,omitempty"` // why the last full backup has failed
+	Attempts  Attempts `json:"attempts,omitzero"`
 	// Gap is when the latest known gap in the backup's log was found or closed. It is zero if none is known.
 	Gap time.Time `json:"gap,omitzero"`
 	// Writer is the name of the marker that the leader has stored with archive.Repository.Sign. Followers look
@@ -76,6 +77,11 @@ func (t *tracker) update(change func(*Progress)) {
 	p := *t.Load()
 	change(&p)
 	t.Store(&p)
+}
+
+// endFull records that a full backup has ended, and why it has failed, if it has.
+func (t *tracker) endFull(failure string) {
+	t.update(func(p *Progress) { p.FullError, p.Attempts = failure, Attempts{Changed: time.Now()} })
 }
 
 func (c *continuous) checks() []host.Check {
@@ -138,6 +144,7 @@ func (c *continuous) run(ctx context.Context) {
 			c.log.Warn("the target of the backup was emptied or replaced: resuming from its current content",
 				"target", c.cfg.To.Name)
 			c.progress.update(func(p *Progress) { p.Index, p.Offset, p.Writer = 0, 0, "" })
+			c.progress.endFull("")
 			w.close()
 			w = nil
 		}
@@ -179,6 +186,9 @@ func (c *continuous) takeOver(ctx context.Context) (*writer, error) {
 		return nil, err
 	}
 	c.progress.update(func(p *Progress) { p.Writer = signature })
+	if p := c.src.LeaderProgress(ctx); p != nil {
+		w.inherit(p.Attempts)
+	}
 	w.recallGaps(ctx)
 	return w, nil
 }

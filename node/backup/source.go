@@ -27,7 +27,7 @@ type Source struct {
 	Contested func() bool                     // reports whether another cluster may still use the same target
 
 	// LeaderProgress asks the leader for the progress of the continuous backup. It returns nil if the
-	// progress is unknown.
+	// progress is unknown. The result has the latest Attempts that any member knows.
 	LeaderProgress func(ctx context.Context) *Progress
 }
 

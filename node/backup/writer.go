@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -105,6 +106,20 @@ func (w *writer) locate(ctx context.Context) error {
 	return err
 }
 
+// inherit takes over the attempts of earlier leaders. An attempt that has left no backup in the repository has failed.
+func (w *writer) inherit(a Attempts) {
+	switch newest := w.nextFull.Add(-w.cfg.Interval); {
+	case a.Count > 0 && newest.Before(a.Changed):
+		a, w.fullAt, w.nextFull = a.interrupted(), 0, time.Time{}
+		failure := fmt.Sprintf("a change of the leader interrupted attempt %d, and the next begins at %s: "+
+			"if leaders run short of disk space, enlarge the disks or use a faster target",
+			a.Count, a.Changed.Add(a.Pause).UTC().Format(time.RFC3339))
+		w.progress.update(func(p *Progress) { p.FullError, p.Attempts = failure, a })
+	case a.Count > 0 || w.progress.Load().Attempts.Count > 0: // A member has missed the end of the last attempt.
+		w.progress.endFull("")
+	}
+}
+
 // recallGaps starts to look for the gaps that earlier writers have left, except for those that w is about to fill.
 // Reading the older backups must not keep w from writing, so it happens in the background, and errors are ignored.
 func (w *writer) recallGaps(ctx context.Context) {
@@ -188,7 +203,9 @@ func (w *writer) step(ctx context.Context) (err error) {
 		// look as if nothing had ever been written.
 		return err
 	}
-	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull) || w.predatesUpgrade()) {
+	due := w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull) || w.predatesUpgrade()
+	if a := w.progress.Load().Attempts; due && w.full == nil && time.Since(a.Changed).Abs() >= a.Pause {
+		w.progress.update(func(p *Progress) { p.Attempts = Attempts{Count: a.Count + 1, Changed: time.Now()} })
 		w.full = w.startFull(ctx, w.origin)
 	}
 	return err
@@ -297,11 +314,11 @@ func (w *writer) pollFull() {
 	w.full = nil
 	if err != nil {
 		w.fullAt, w.nextFull = 0, time.Now().Add(min(w.cfg.Interval, fullRetryDelay))
-		w.progress.update(func(p *Progress) { p.FullError = err.Error() })
+		w.progress.endFull(err.Error())
 		return
 	}
 	w.restorable, w.origin, w.nextFull = w.at > 0, nil, time.Now().Add(w.cfg.Interval)
-	w.progress.update(func(p *Progress) { p.FullError = "" })
+	w.progress.endFull("")
 }
 
 func (w *writer) startFull(ctx context.Context, origin *replication.Origin) *fullBackup {

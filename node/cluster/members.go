@@ -108,12 +108,20 @@ func (ms *Members) LastInfo(id string) (i Info, ok bool) {
 // Leads reports whether this node is the leader.
 func (ms *Members) Leads() bool { return ms.replica.Status().Leads }
 
-// LeaderBackup polls the leader's progress in the continuous backup. It returns nil if the progress is
-// unknown.
+// LeaderBackup implements backup.Source.LeaderProgress.
 func (ms *Members) LeaderBackup(ctx context.Context) *backup.Progress {
-	ms.Poll(ctx)
-	i, _ := ms.LastInfo(ms.replica.Status().Leader.ID)
-	return i.Backup
+	members := ms.Poll(ctx)
+	leader, _ := ms.LastInfo(ms.replica.Status().Leader.ID)
+	if leader.Backup == nil {
+		return nil
+	}
+	progress := *leader.Backup
+	for _, m := range members {
+		if i, _ := ms.LastInfo(m.ID); i.Backup != nil && i.Backup.Attempts.Changed.After(progress.Attempts.Changed) {
+			progress.Attempts = i.Backup.Attempts
+		}
+	}
+	return &progress
 }
 
 // LeaderURL returns the leader's address for clients, as last reported. It is empty if
