@@ -83,6 +83,8 @@ func (s *rowStream) appendLine(v any) {
 func (s *rowStream) Flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.timer.Stop() // Its callback would only wait for this flush.
+	s.timerSet = false
 	s.flushLocked()
 	return s.err
 }
