@@ -169,10 +169,13 @@ class Call:
         """Get the call's first credential.
 
         A read outlasts network errors of the token function. A write does not wait, because the
-        function might return another user's token by then.
+        function might return another user's token by then. For the same reason, a write fails if an
+        earlier read of the same operation has waited.
         """
         for failures in count(1):
             try:
+                if self._user.failure and self.request.kind is not Kind.READ:
+                    raise self._user.failure
                 self._credential = self._user.credential()
                 return
             except OSError as error:

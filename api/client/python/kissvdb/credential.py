@@ -44,11 +44,17 @@ class User:
     def __init__(self, api_key: APIKey, on_refused: Optional[OnRefused]) -> None:
         self._api_key, self._on_refused = api_key, on_refused
         self._credential: Optional[str] = None
+        #: Why the token function had no first token. A later token may be another user's.
+        self.failure: Optional[OSError] = None
 
     def credential(self) -> str:
         """Return the credential. Only the first successful call asks the token function."""
         if self._credential is None:
-            self._credential = current(self._api_key) or ""
+            try:
+                self._credential = current(self._api_key) or ""
+            except OSError as error:
+                self.failure = error
+                raise
         return self._credential
 
     def handles_refusals(self) -> bool:
