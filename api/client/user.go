@@ -43,6 +43,12 @@ func (c *Client) firstCredential() string {
 	return c.core.credential()
 }
 
+// supersededIn reports whether a new call of origin would have another user or other permissions than c keeps.
+func (c *Client) supersededIn(origin *Client) bool {
+	fresh := origin.firstCredential()
+	return fresh != "" && grants(fresh) != grants(c.firstCredential())
+}
+
 // replaceToken handles the error of an attempt. It reports whether the call's token was refused and has been
 // replaced by another token of the same user.
 func (k *call) replaceToken(err error) bool {

@@ -23,18 +23,35 @@ const (
 // the claim is lost. If ctx has ended and the callback returns ctx.Err(), the job is due again at once, and the
 // attempt does not count.
 //
+// Each job keeps the user who has claimed it. Between jobs, Work follows [Config.Token] to another user.
+//
 // Work acknowledges a job and claims the next in one request, which halves the requests
 // of a loop over [Queue.Claim] and [Job.Ack].
 func (q *Queue) Work(ctx context.Context, timeout time.Duration, handle func(context.Context, *Job) error) error {
 	if timeout < minLease {
 		return newError(ErrInvalidArgument, "a worker needs a timeout of at least %v", minLease)
 	}
-	q = q.keepUser()
-	job, err := q.Claim(ctx, timeout)
-	for err == nil {
-		job, err = q.advance(ctx, job, job.run(ctx, timeout, handle), timeout)
+	for {
+		kept := q.keepUser()
+		job, err := kept.TryClaim(ctx, timeout)
+		if err != nil {
+			return err
+		}
+		if job == nil {
+			job, err = kept.await(ctx, timeout)
+		}
+		superseded := func() bool { return kept.client.supersededIn(q.client) }
+		for job != nil && err == nil {
+			result := job.run(ctx, timeout, handle)
+			job, err = kept.advance(ctx, job, result, timeout, superseded())
+		}
+		if errors.Is(err, ErrUnauthorized) && superseded() {
+			continue
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // run calls the handle callback for j. While the callback runs, it extends the claim on the job at
@@ -70,8 +87,8 @@ func (j *Job) run(ctx context.Context, timeout time.Duration, handle func(contex
 	return handle(working, j)
 }
 
-// advance acknowledges or retries job, depending on the handler's result, and claims the next job.
-func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout time.Duration) (*Job, error) {
+// advance acknowledges or retries job, depending on the handler's result. Unless last is set, it claims the next job.
+func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout time.Duration, last bool) (*Job, error) {
 	graced, cancel := withGrace(ctx)
 	defer cancel()
 	var err error
@@ -82,7 +99,7 @@ func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout tim
 	case result != nil:
 		q.client.core.log.Warn("a job failed", "queue", q.name, "id", job.ID, "attempts", job.Attempts, "error", result)
 		err = job.Retry(graced, min(minRetryDelay<<min(max(job.Attempts-1, 0), 10), maxRetryDelay))
-	case ctx.Err() != nil:
+	case ctx.Err() != nil || last:
 		err = job.Ack(graced)
 	default:
 		var tx Tx
@@ -100,6 +117,9 @@ func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout tim
 		q.warn(err)
 	} else if err != nil {
 		return nil, gracedError(ctx, err)
+	}
+	if last {
+		return nil, nil
 	}
 	return q.Claim(ctx, timeout)
 }

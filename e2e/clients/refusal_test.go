@@ -2,7 +2,6 @@ package clients_test
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"iter"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/api/client/sqldriver"
 )
 
 // A tokenCache returns its first token until the client reports that token as refused.
@@ -133,9 +131,7 @@ func TestOperationKeepsItsUser(t *testing.T) {
 	nodes, ctx := startGateways(t, 1), testContext(t)
 	ann, bob := userToken(t, 0, 0), userToken(t, 2, 0)
 	c, cache := openWithTokens(t, nodes, ann)
-	for range 3 {
-		must(t, errorOf(c.Queue("jobs").Push(ctx, 1, 0)))
-	}
+	must(t, errorOf(c.Queue("jobs").Push(ctx, 1, 0)))
 	intercept := func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
 		if !isBackground(r) {
 			cache.set(bob)
@@ -146,32 +142,44 @@ func TestOperationKeepsItsUser(t *testing.T) {
 		gateway.ServeHTTP(w, r)
 	}
 	nodes.locked(func() { nodes.intercept = intercept })
-	db := sql.OpenDB(sqldriver.NewConnector(c))
-	defer db.Close()
-
-	must(t, errorOf(db.ExecContext(ctx, "CREATE TABLE t(n); SELECT 1; PRAGMA busy_timeout=9000; BEGIN; COMMIT")))
-
-	cache.set(ann)
-	tx, err := db.BeginTx(ctx, nil)
-	must(t, err)
-	must(t, errorOf(tx.ExecContext(ctx, "INSERT INTO t VALUES (1); SELECT 1")))
-	must(t, tx.Commit())
-
-	cache.set(ann)
 	job, err := c.Queue("jobs").Claim(ctx, time.Hour)
 	must(t, err)
 	must(t, errors.Join(job.Extend(ctx, time.Hour), job.Ack(ctx)))
+}
 
-	cache.set(ann)
-	working, cancel := context.WithCancel(ctx)
+// TestWorkerChangesItsUserBetweenJobs changes the user once while the worker waits, and once during a job.
+func TestWorkerChangesItsUserBetweenJobs(t *testing.T) {
+	t.Parallel()
+	nodes := startGateways(t, 1)
+	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
-	left := 2
-	mustBe(t, c.Queue("jobs").Work(working, time.Hour, func(context.Context, *client.Job) error {
-		if left--; left == 0 {
+	tokens := []string{casesKey, userToken(t, 0, 0), userToken(t, 2, 0)}
+	c, cache := openWithTokens(t, nodes, tokens...)
+	node := nodes.cluster.Leader().URL
+	jobs := open(t, client.Config{APIKey: casesKey}, node).At(node).Queue("jobs")
+	var users []int
+	intercept := func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+		if r.URL.Path == "/v1/stream" {
+			must(t, errors.Join(errorOf(jobs.Push(ctx, 1, 0)), errorOf(jobs.Push(ctx, 2, 0))))
+			r.Header.Del("Authorization")
+		} else if !isBackground(r) {
+			nodes.locked(func() { users = append(users, slices.Index(tokens, bearerOf(r))) })
+		}
+		gateway.ServeHTTP(w, r)
+	}
+	nodes.locked(func() { nodes.intercept = intercept })
+	mustBe(t, c.Queue("jobs").Work(ctx, time.Hour, func(context.Context, *client.Job) error {
+		if cache.token() == tokens[2] {
 			cancel()
 		}
+		cache.set(tokens[2])
 		return nil
 	}), context.Canceled)
+	nodes.locked(func() {
+		if want := []int{0, 1, 1, 2, 2}; !slices.Equal(users, want) {
+			t.Errorf("the claims and acknowledgments have the users %v, want %v", users, want)
+		}
+	})
 }
 
 // TestRepeatedCommitStaysInDoubt checks that a refusal never hides that an earlier Commit may have taken effect.

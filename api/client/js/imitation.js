@@ -44,6 +44,8 @@ class Imitation {
   delay = 0;
   /** Replaces the response to reads and writes. */
   reply;
+  /** Whether `reply` answers requests for streams too. */
+  repliesToStreams = false;
   /** The requests so far, and the number of writes that have taken effect. */
   received = [];
   writes = 0;
@@ -71,7 +73,7 @@ class Imitation {
     response.setHeader('Kiss-Node', this.id).setHeader('Kiss-Offset', this.head);
     if (this.cluster) response.setHeader('Kiss-Cluster', this.cluster);
     if (this.stale) response.setHeader('Kiss-Stale', 12_000);
-    if (url.pathname === '/v1/stream') return this.#stream(url.searchParams, response);
+    if (url.pathname === '/v1/stream' && !this.repliesToStreams) return this.#stream(url.searchParams, response);
     const [status, body] = this.#answer(request, response) ?? [];
     if (status) response.writeHead(status).end(JSON.stringify(body));
   }

@@ -847,6 +847,15 @@ function keepUser(db) {
  *  @type {(db: KissVDB) => Promise<string>} */
 async function keptUser(db) { return userOf(await CALLERS.get(db)?.user?.token ?? ''); }
 
+/** Returns whether the token function has moved on to another user or other permissions than a client from `keepUser` has.
+ *  @type {(db: KissVDB) => Promise<boolean>} */
+async function isSuperseded(db) {
+  const caller = CALLERS.get(db);
+  if (!caller?.user?.token) return false;
+  const fresh = await new Credential(caller.options).token().catch(() => '');
+  return fresh !== '' && grantsOf(fresh) !== grantsOf(await caller.user.token);
+}
+
 /** The API key or token of one request. Every attempt sends the same token, until a node refuses that token. */
 class Credential {
   #options;
@@ -912,10 +921,10 @@ class Credential {
   }
 }
 
-/** Returns whether a node has refused a request in a way that another token of the same user could remedy.
+/** Returns whether a request was refused in a way that another token of the same user could remedy.
  *  @type {(error: KissVDBError, request: Attempt['request']) => boolean} */
 function refusesToken({ status, code }, request) {
-  if (status === 401) return code === 'unauthorized';
+  if (status === 401) return true; // A proxy in front of the nodes may check tokens too.
   return status === 403 && code === 'forbidden' && hasSQLCall(request);
 }
 
@@ -3963,9 +3972,12 @@ export class Queue {
   async claim(timeout_ms, options = {}) {
     const { signal, deadline } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, 1);
-    const queue = this.#keepUser(), claim = () => shielded(() => queue.#jobs.claim(timeout_ms), giveBack, signal);
-    return await claim() ?? queue.#wait(claim, deadline, signal);
+    const queue = this.#keepUser();
+    return await queue.#claimNow(timeout_ms, signal) ?? queue.#wait(timeout_ms, deadline, signal);
   }
+
+  /** @type {(timeout_ms: number, signal?: AbortSignal) => Promise<Job | undefined>} */
+  #claimNow(timeout_ms, signal) { return shielded(() => this.#jobs.claim(timeout_ms), giveBack, signal); }
 
   /** Returns a queue whose claims and jobs all act for one user.
    *  @returns {Queue<T>} */
@@ -3978,12 +3990,12 @@ export class Queue {
   }
 
   /** Waits for a job together with the other waiters of the same user.
-   *  @type {(claim: () => Promise<Job | undefined>, deadline: number, signal?: AbortSignal) => Promise<Job | undefined>} */
-  async #wait(claim, deadline, signal) {
+   *  @type {(timeout_ms: number, deadline: number, signal?: AbortSignal) => Promise<Job | undefined>} */
+  async #wait(timeout_ms, deadline, signal) {
     const user = await keptUser(this.#db);
     const waiters = this.#waiters.get(user) ?? new Waiters(this.#db, this.name, () => this.#waiters.delete(user));
     this.#waiters.set(user, waiters);
-    return waiters.wait(claim, deadline, signal);
+    return waiters.wait(() => this.#claimNow(timeout_ms, signal), deadline, signal);
   }
 
   /**
@@ -4002,13 +4014,18 @@ export class Queue {
     const { signal } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, MIN_LEASE);
     if (typeof handle !== 'function') throw invalid('handle must be a function');
-    const queue = this.#keepUser();
-    for (let job = await queue.claim(timeout_ms, options); job;) {
-      const next = await queue.#run(job, timeout_ms, handle, signal).catch(error => {
-        if (error?.code !== 'claim_lost') throw error;
-        console.warn(`kissvdb: ${error.message}`);
-      });
-      job = next ?? await queue.claim(timeout_ms, options);
+    for (let queue = this.#keepUser(); ;) {
+      const { deadline } = waitOptions(options, this.#options);
+      let job = await queue.#claimNow(timeout_ms, signal);
+      try {
+        job ??= await queue.#wait(timeout_ms, deadline, signal);
+        if (!job) return;
+        while (job) job = await queue.#run(job, timeout_ms, handle, signal);
+      } catch (/** @type {any} */ error) {
+        if (error?.code === 'claim_lost' && error !== signal?.reason) console.warn(`kissvdb: ${error.message}`);
+        else if (error?.status !== 401 || !await isSuperseded(queue.#db)) throw error;
+      }
+      if (await isSuperseded(queue.#db)) queue = this.#keepUser();
     }
   }
 
@@ -4036,7 +4053,7 @@ export class Queue {
       working.abort();
     }
     if (claim.settled) return undefined;
-    if (signal?.aborted) return job.ack().then(() => undefined);
+    if (await isSuperseded(this.#db) || signal?.aborted) return job.ack().then(() => undefined);
     const next = await this.#jobs.advance(claim, timeout_ms);
     if (!signal?.aborted) return next;
     await giveBack(next);

@@ -10,6 +10,7 @@ import { eventually, run, seeded, sharedCases } from './testing.js';
 const UNAUTHORIZED = [401, { error: 'unauthorized' }], FORBIDDEN = [403, { error: 'forbidden' }];
 const LIMITED = [429, { error: 'rate_limited', retryable: true }], IN_DOUBT = [504, { error: 'timeout', retryable: true }];
 const OK = [200, { rows: [], results: [{}] }];
+const NO_JOB = [200, { documents: [] }], ONE_JOB = [200, { documents: [{ id: 'a', revision: 1, doc: { attempts: 1 } }] }];
 
 /** Replies to a live query with one result, after which the token expires.
  *  @param {import('node:http').ServerResponse} response */
@@ -70,6 +71,28 @@ const tests = {
     const { db, sent } = await start([], [LIMITED, IN_DOUBT]), tokens = [...ann];
     await db.with({ key: () => tokens.shift() }).put('k', 1);
     deepEqual(sent(), [ann[0], ann[0], ann[0]]);
+  },
+
+  async 'a token that a proxy refuses is replaced'() {
+    const { db, sent } = await start(ann, [response => {
+      response.removeHeader('Kiss-Node');
+      response.writeHead(401).end();
+    }]);
+    await db.put('k', 1);
+    deepEqual(sent(), [ann[0], ann[1]]);
+  },
+
+  async 'a worker changes its user between jobs'() {
+    const tokens = [ann[0]], { db, sent } = await start(tokens, [ONE_JOB, OK, NO_JOB]);
+    await db.queue('jobs').work(60_000, () => { tokens[0] = bob; }, { wait_ms: 0 });
+    deepEqual(sent('/v1/'), [ann[0], ann[0], bob]);
+  },
+
+  async 'a waiting worker outlasts its user, but not a refused claim'() {
+    const { db, node, sent } = await start([ann[0], bob, ann[1]], [NO_JOB, UNAUTHORIZED, UNAUTHORIZED]);
+    node.repliesToStreams = true;
+    await rejects(db.queue('jobs').work(60_000, () => {}), { code: 'unauthorized' });
+    deepEqual(sent('/v1/doc/'), [ann[0], bob]);
   },
 
   async 'a token is replaced twice in a row, even without time for retries'() {
@@ -146,17 +169,10 @@ const tests = {
     deepEqual(sent('/v1/state/k'), [ann[0]]);
   },
 
-  async 'a delete by filter and a worker keep their user for all requests'() {
-    const job = { id: '1', doc: { attempts: 1 } }, none = { documents: [] };
-    const operations = [
-      [db => db.documents('d').deleteMatching({ n: 1 }), [{ more: true }, {}]],
-      [db => db.queue('q').work(60_000, () => {}, { wait_ms: 0 }), [{ documents: [job] }, { results: [{}, none] }, none]],
-    ];
-    for (const [operation, bodies] of operations) {
-      const tokens = [ann[0]], { db, sent } = await start([], bodies.map(body => [200, body]));
-      await operation(db.with({ key: () => tokens.pop() ?? bob }));
-      deepEqual(sent('/v1/'), bodies.map(() => ann[0]));
-    }
+  async 'a delete by filter keeps its user for all requests'() {
+    const tokens = [ann[0]], { db, sent } = await start([], [[200, { more: true }], [200, {}]]);
+    await db.with({ key: () => tokens.pop() ?? bob }).documents('d').deleteMatching({ n: 1 });
+    deepEqual(sent('/v1/'), [ann[0], ann[0]]);
   },
 
   async 'only the waiters of one user share a view of a queue'() {

@@ -2,6 +2,7 @@
 
 import json
 import sqlite3
+import sys
 import threading
 import unittest
 from base64 import urlsafe_b64encode
@@ -9,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from queue import SimpleQueue
 from typing import Any, Callable, Iterator, List, Tuple
+from unittest.mock import Mock
 
 from kissvdb import AccessDenied, Client, Unavailable, UnknownOutcome, dbapi
 from kissvdb.tokens import may_replace
@@ -120,6 +122,10 @@ class TokenTest(GatewayCase):
         self.assertRaises(Unavailable, self.client(fetch).put, "refused", 1)
         self.client(fetch).query("SELECT 1")
 
+    def test_update_does_not_write_with_a_late_first_token(self) -> None:
+        fetch = Mock(side_effect=[OSError("the login service is down"), BOB])
+        self.assertRaises(Unavailable, self.client(fetch).update, "late", lambda _: "Ann's text")
+
     def test_on_refused_must_be_a_plain_function(self) -> None:
         async def drop(token: str) -> None:
             pass
@@ -174,8 +180,24 @@ class TokenTest(GatewayCase):
                 tx.push("kept", n)
         with self.ann_then_bob().queue("kept").claim(60) as job:
             job.extend(60)
-        self.ann_then_bob().queue("kept").work(60, lambda job: job.extend(60), wait=0)
         self.assertEqual(self.tokens(), {ANN})
+
+    def test_worker_changes_its_user_between_jobs(self) -> None:
+        for n in range(2):
+            self.client(ANN).queue("shifts").push(n)
+        self.gateway.seen.clear()
+        self.ann_then_bob().queue("shifts").work(60, lambda job: job.extend(60), wait=0)
+        self.assertEqual(self.sent(), [ANN] * 3 + [BOB] * 4)
+
+    def test_waiting_worker_outlasts_its_user(self) -> None:
+        def judge(exchange: Exchange) -> int:
+            if not exchange.path.startswith("/v1/stream"):
+                return PASS
+            self.client(BOB).queue("idle").push(1)
+            return 401
+
+        self.gateway.judge = judge
+        self.assertRaises(SystemExit, self.ann_then_bob().queue("idle").work, 60, sys.exit)
 
     def test_users_wait_for_jobs_with_their_own_tokens(self) -> None:
         streams: SimpleQueue[str] = SimpleQueue()

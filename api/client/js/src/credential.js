@@ -1,6 +1,6 @@
 // The token of a call, which keeps its user even if the program's token function changes users.
 
-import { mayReplace, userOf } from './claims.js';
+import { grantsOf, mayReplace, userOf } from './claims.js';
 import { KissVDBError } from './error.js';
 import { abortable } from './wait.js';
 
@@ -38,6 +38,15 @@ export function keepUser(db) {
 /** Returns a string that identifies the user of a client from `keepUser`.
  *  @type {(db: KissVDB) => Promise<string>} */
 export async function keptUser(db) { return userOf(await CALLERS.get(db)?.user?.token ?? ''); }
+
+/** Returns whether the token function has moved on to another user or other permissions than a client from `keepUser` has.
+ *  @type {(db: KissVDB) => Promise<boolean>} */
+export async function isSuperseded(db) {
+  const caller = CALLERS.get(db);
+  if (!caller?.user?.token) return false;
+  const fresh = await new Credential(caller.options).token().catch(() => '');
+  return fresh !== '' && grantsOf(fresh) !== grantsOf(await caller.user.token);
+}
 
 /** The API key or token of one request. Every attempt sends the same token, until a node refuses that token. */
 export class Credential {
@@ -104,10 +113,10 @@ export class Credential {
   }
 }
 
-/** Returns whether a node has refused a request in a way that another token of the same user could remedy.
+/** Returns whether a request was refused in a way that another token of the same user could remedy.
  *  @type {(error: KissVDBError, request: Attempt['request']) => boolean} */
 function refusesToken({ status, code }, request) {
-  if (status === 401) return code === 'unauthorized';
+  if (status === 401) return true; // A proxy in front of the nodes may check tokens too.
   return status === 403 && code === 'forbidden' && hasSQLCall(request);
 }
 

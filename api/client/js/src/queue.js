@@ -2,7 +2,7 @@
 
 import { MAX_BACKOFF } from './call.js';
 import { checkDuration, checkOptions } from './check.js';
-import { keepUser, keptUser } from './credential.js';
+import { isSuperseded, keepUser, keptUser } from './credential.js';
 import { invalid } from './error.js';
 import { Jobs, claimOf, dueAfter, giveBack } from './job.js';
 import { Literal, literal, storeTime, stringify } from './json.js';
@@ -68,9 +68,12 @@ export class Queue {
   async claim(timeout_ms, options = {}) {
     const { signal, deadline } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, 1);
-    const queue = this.#keepUser(), claim = () => shielded(() => queue.#jobs.claim(timeout_ms), giveBack, signal);
-    return await claim() ?? queue.#wait(claim, deadline, signal);
+    const queue = this.#keepUser();
+    return await queue.#claimNow(timeout_ms, signal) ?? queue.#wait(timeout_ms, deadline, signal);
   }
+
+  /** @type {(timeout_ms: number, signal?: AbortSignal) => Promise<Job | undefined>} */
+  #claimNow(timeout_ms, signal) { return shielded(() => this.#jobs.claim(timeout_ms), giveBack, signal); }
 
   /** Returns a queue whose claims and jobs all act for one user.
    *  @returns {Queue<T>} */
@@ -83,12 +86,12 @@ export class Queue {
   }
 
   /** Waits for a job together with the other waiters of the same user.
-   *  @type {(claim: () => Promise<Job | undefined>, deadline: number, signal?: AbortSignal) => Promise<Job | undefined>} */
-  async #wait(claim, deadline, signal) {
+   *  @type {(timeout_ms: number, deadline: number, signal?: AbortSignal) => Promise<Job | undefined>} */
+  async #wait(timeout_ms, deadline, signal) {
     const user = await keptUser(this.#db);
     const waiters = this.#waiters.get(user) ?? new Waiters(this.#db, this.name, () => this.#waiters.delete(user));
     this.#waiters.set(user, waiters);
-    return waiters.wait(claim, deadline, signal);
+    return waiters.wait(() => this.#claimNow(timeout_ms, signal), deadline, signal);
   }
 
   /**
@@ -107,13 +110,18 @@ export class Queue {
     const { signal } = waitOptions(options, this.#options);
     checkDuration('timeout_ms', timeout_ms, MIN_LEASE);
     if (typeof handle !== 'function') throw invalid('handle must be a function');
-    const queue = this.#keepUser();
-    for (let job = await queue.claim(timeout_ms, options); job;) {
-      const next = await queue.#run(job, timeout_ms, handle, signal).catch(error => {
-        if (error?.code !== 'claim_lost') throw error;
-        console.warn(`kissvdb: ${error.message}`);
-      });
-      job = next ?? await queue.claim(timeout_ms, options);
+    for (let queue = this.#keepUser(); ;) {
+      const { deadline } = waitOptions(options, this.#options);
+      let job = await queue.#claimNow(timeout_ms, signal);
+      try {
+        job ??= await queue.#wait(timeout_ms, deadline, signal);
+        if (!job) return;
+        while (job) job = await queue.#run(job, timeout_ms, handle, signal);
+      } catch (/** @type {any} */ error) {
+        if (error?.code === 'claim_lost' && error !== signal?.reason) console.warn(`kissvdb: ${error.message}`);
+        else if (error?.status !== 401 || !await isSuperseded(queue.#db)) throw error;
+      }
+      if (await isSuperseded(queue.#db)) queue = this.#keepUser();
     }
   }
 
@@ -141,7 +149,7 @@ export class Queue {
       working.abort();
     }
     if (claim.settled) return undefined;
-    if (signal?.aborted) return job.ack().then(() => undefined);
+    if (await isSuperseded(this.#db) || signal?.aborted) return job.ack().then(() => undefined);
     const next = await this.#jobs.advance(claim, timeout_ms);
     if (!signal?.aborted) return next;
     await giveBack(next);

@@ -7,11 +7,12 @@ from dataclasses import dataclass, field, replace
 from typing import Optional
 
 from .combiner import MAX_READS, MAX_WRITES, Combiner
-from .credential import APIKey, OnRefused, User
+from .credential import APIKey, OnRefused, User, try_current
 from .errors import new_error
 from .nodes import Endpoint
 from .process import ForkSafe
 from .request import as_text
+from .tokens import grants
 
 
 class Session(ForkSafe):
@@ -63,9 +64,16 @@ class Options:
         if self.kept_user or not callable(self.api_key):
             return self
         user = self.user()
-        with suppress(OSError):  # The first call asks again, and handles the error.
+        with suppress(OSError):  # The first call handles the error.
             user.credential()
         return replace(self, kept_user=user)
+
+    def is_superseded(self) -> bool:
+        """Report whether the program's token has another user or other permissions than is kept."""
+        if not self.kept_user:
+            return False
+        fresh = try_current(self.api_key)
+        return bool(fresh) and grants(fresh) != grants(self.kept_user.credential())
 
     def required_offset(self) -> int:
         """Return the offset that a read must reflect."""

@@ -69,13 +69,20 @@ class AsyncQueue(AsyncCaller):
         _check_timeout(timeout)
         deadline = deadline_after(wait)
         queue = self._keep_user()
-        job = await queue._take(lambda: self._run(queue._jobs.claim(timeout)))
-        if job is None and time.monotonic() < deadline:
-            user = user_key(queue._options.user().credential())
-            waiters = self._waiters.setdefault(user, Waiters(self._core, queue._options, self.name))
+        return await queue._claim_now(timeout) or await queue._wait(timeout, deadline)
+
+    async def _claim_now(self, timeout: TTL) -> Optional[AsyncJob]:
+        return await self._take(lambda: self._run(self._jobs.claim(timeout)))
+
+    async def _wait(self, timeout: TTL, deadline: float) -> Optional[AsyncJob]:
+        """Wait for a job together with the other waiters of the same user."""
+        job = None
+        if time.monotonic() < deadline:
+            user = user_key(self._options.user().credential())
+            waiters = self._waiters.setdefault(user, Waiters(self._core, self._options, self.name))
             with waiters.join() as signal:
                 while job is None and await self._run(waiters.wait(signal, deadline)):
-                    job = await queue._take(lambda: self._run(queue._jobs.claim(timeout)))
+                    job = await self._claim_now(timeout)
         return job
 
     async def _take(self, claim: Callable[[], Awaitable[Optional[Document]]]) -> Optional[AsyncJob]:
@@ -107,18 +114,25 @@ class AsyncQueue(AsyncCaller):
         if not seconds(timeout) >= MIN_TTL:
             message = f"the timeout of a worker must be at least {MIN_TTL} s"
             raise InvalidRequest("invalid_argument", message)
+        self._options.refuse_key("a claim")
+        _check_timeout(timeout)
         queue = self._keep_user()
-        job = await queue.try_claim(timeout, wait=wait)
-        while job:
-            following = None
+        while True:
+            deadline = deadline_after(wait)
+            job = await queue._claim_now(timeout)
             try:
-                if await self._handle(job, timeout, handle):
-                    following = await queue._take(partial(queue._advance, job, timeout))
-            except Conflict as error:
-                if error.code != "claim_lost":
+                job = job or await queue._wait(timeout, deadline)
+                if not job:
+                    return
+                while job and await self._handle(job, timeout, handle):
+                    job = await queue._take(partial(queue._advance, job, timeout))
+            except Error as error:
+                if error.code == "claim_lost":
+                    log.warning("%s", error.message)
+                elif error.status != 401 or not queue._options.is_superseded():
                     raise
-                log.warning("%s", error.message)
-            job = following or await queue.try_claim(timeout, wait=wait)
+            if queue._options.is_superseded():
+                queue = self._keep_user()
 
     async def _handle(
         self, job: AsyncJob, timeout: TTL, handle: Callable[[AsyncJob], Awaitable[object]]
@@ -143,6 +157,9 @@ class AsyncQueue(AsyncCaller):
 
     async def _advance(self, job: AsyncJob, timeout: TTL) -> Optional[Document]:
         """Acknowledge a job, and claim the next in the same request if there is one."""
+        if self._options.is_superseded():
+            await job.ack()
+            return None
         tx = Transaction()
         tx.ack(job)
         claimed = tx.update_documents(self.name, DUE, **claim_update(timeout))

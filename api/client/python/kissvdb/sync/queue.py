@@ -70,13 +70,20 @@ class Queue(Caller):
         _check_timeout(timeout)
         deadline = deadline_after(wait)
         queue = self._keep_user()
-        job = queue._take(lambda: self._run(queue._jobs.claim(timeout)))
-        if job is None and time.monotonic() < deadline:
-            user = user_key(queue._options.user().credential())
-            waiters = self._waiters.setdefault(user, Waiters(self._core, queue._options, self.name))
+        return queue._claim_now(timeout) or queue._wait(timeout, deadline)
+
+    def _claim_now(self, timeout: TTL) -> Optional[Job]:
+        return self._take(lambda: self._run(self._jobs.claim(timeout)))
+
+    def _wait(self, timeout: TTL, deadline: float) -> Optional[Job]:
+        """Wait for a job together with the other waiters of the same user."""
+        job = None
+        if time.monotonic() < deadline:
+            user = user_key(self._options.user().credential())
+            waiters = self._waiters.setdefault(user, Waiters(self._core, self._options, self.name))
             with waiters.join() as signal:
                 while job is None and self._run(waiters.wait(signal, deadline)):
-                    job = queue._take(lambda: self._run(queue._jobs.claim(timeout)))
+                    job = self._claim_now(timeout)
         return job
 
     def _take(self, claim: Callable[[], Optional[Document]]) -> Optional[Job]:
@@ -108,18 +115,25 @@ class Queue(Caller):
         if not seconds(timeout) >= MIN_TTL:
             message = f"the timeout of a worker must be at least {MIN_TTL} s"
             raise InvalidRequest("invalid_argument", message)
+        self._options.refuse_key("a claim")
+        _check_timeout(timeout)
         queue = self._keep_user()
-        job = queue.try_claim(timeout, wait=wait)
-        while job:
-            following = None
+        while True:
+            deadline = deadline_after(wait)
+            job = queue._claim_now(timeout)
             try:
-                if self._handle(job, timeout, handle):
-                    following = queue._take(partial(queue._advance, job, timeout))
-            except Conflict as error:
-                if error.code != "claim_lost":
+                job = job or queue._wait(timeout, deadline)
+                if not job:
+                    return
+                while job and self._handle(job, timeout, handle):
+                    job = queue._take(partial(queue._advance, job, timeout))
+            except Error as error:
+                if error.code == "claim_lost":
+                    log.warning("%s", error.message)
+                elif error.status != 401 or not queue._options.is_superseded():
                     raise
-                log.warning("%s", error.message)
-            job = following or queue.try_claim(timeout, wait=wait)
+            if queue._options.is_superseded():
+                queue = self._keep_user()
 
     def _handle(
         self, job: Job, timeout: TTL, handle: Callable[[Job], object]
@@ -144,6 +158,9 @@ class Queue(Caller):
 
     def _advance(self, job: Job, timeout: TTL) -> Optional[Document]:
         """Acknowledge a job, and claim the next in the same request if there is one."""
+        if self._options.is_superseded():
+            job.ack()
+            return None
         tx = Transaction()
         tx.ack(job)
         claimed = tx.update_documents(self.name, DUE, **claim_update(timeout))
