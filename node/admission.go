@@ -49,8 +49,8 @@ type gates struct {
 // SQL query takes about 2.5 MiB outside of the heap.
 const memoryPerReadSlot = 32 << 20
 
-// readSlots leaves one of the scheduler's processors to the log and to cheap requests. A small container on a large
-// machine gets only the slots that fit into its memory.
+// readSlots returns the number of slots in each class of reads. The classes and the long reads together can occupy all
+// of the scheduler's processors. A small container on a large machine gets only the slots that fit into its memory.
 func readSlots() int {
 	wanted := int64(resources.Processors() - 1)
 	affordable := resources.HeapLimit() / memoryPerReadSlot

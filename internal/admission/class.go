@@ -167,7 +167,19 @@ func (c *class) slotEnd(t *Turn, long int, now time.Time) time.Time {
 	if !f.isFlood(long) && (f.sampled > 0 || !losing) {
 		hold = min(hold, f.overrunTime())
 	}
+	if !losing && c.hasCheaperWaiter(f, long) {
+		hold = quickCost
+	}
 	return t.granted.Add(hold)
+}
+
+// hasCheaperWaiter reports whether a waiter may be much cheaper than the reads of f, and the load is light enough to run
+// the waiter beside them.
+func (c *class) hasCheaperWaiter(f *flow, long int) bool {
+	return c.id != quick && len(c.flows) < floodReads && slices.ContainsFunc(c.flows, func(other *flow) bool {
+		isShutOut := other.holding == 0 && c.mayPass(other, f)
+		return long+other.waiters.Len() <= fewReads && (isShutOut || other.wasTrivial)
+	})
 }
 
 // noteSuccess records that the caller of t has stayed. Many cheap successes must not hide that the callers of more

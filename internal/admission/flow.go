@@ -19,6 +19,8 @@ const (
 	floodReads  = 28
 	lossWeight  = 4
 	floodLosses = floodReads * lossWeight
+	// fewReads is the number of long reads up to which a read makes way for a cheaper waiter of its class.
+	fewReads = 12
 	// trialSamples is the number of samples that prove a flow expensive. One is not enough, because the first read
 	// may have had to build an index or to fill a cache.
 	trialSamples = 2
@@ -36,6 +38,8 @@ type flow struct {
 	samples   [3]time.Duration
 	sampled   int
 	sampledAt time.Time
+	// wasTrivial is true once a read has taken much less than quickCost. Any waiter may be such a read.
+	wasTrivial bool
 
 	// cost is the expected running time of the next read, and class is where that read waits.
 	cost  time.Duration
@@ -56,6 +60,7 @@ type flow struct {
 // observe records the running time of a read. Reads that overlap yield a single sample, because one stall of the
 // machine delays all of them.
 func (f *flow) observe(began, now time.Time, ran time.Duration) {
+	f.wasTrivial = f.wasTrivial || ran <= quickCost/overrunFactor
 	if began.Before(f.sampledAt) {
 		f.samples[0] = min(f.samples[0], ran)
 		return
