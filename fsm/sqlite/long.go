@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime"
 	"strings"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
+	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -119,8 +121,8 @@ func (b *budget) renew(now time.Time) {
 		return
 	}
 	b.setSteps(maxSteps)
-	b.paused = b.pauses()
-	b.setDeadline(now.Add(queryTime))
+	b.unpin()
+	b.setDeadline(now.Add(unpinnedTime))
 }
 
 // setDeadline sets the deadline, but not beyond the request's own timeout.
@@ -131,27 +133,34 @@ func (b *budget) setDeadline(deadline time.Time) {
 	}
 }
 
-// pauser is a context whose Err pauses a query in order to share the processor.
-type pauser interface {
-	// Paused returns the total time of the pauses.
-	Paused() time.Duration
-}
-
-func (b *budget) pauses() time.Duration {
-	if p, ok := b.Context.(pauser); ok {
-		return p.Paused()
-	}
-	return 0
-}
-
-// isLate reports whether a query has run out of time. Pauses count against the request's own timeout, but not against
-// queryTime.
+// isLate reports whether a query has run out of time. After unpinnedTime, only the processor time of the query counts
+// against QueryTime. To measure that time, isLate pins the goroutine to its thread until unpin is called.
 func (b *budget) isLate() bool {
-	if paused := b.pauses(); paused > b.paused {
-		b.setDeadline(b.deadline.Add(paused - b.paused))
-		b.paused = paused
+	now := time.Now()
+	if now.After(b.deadline) && !b.deadline.Equal(b.end) {
+		if !b.pinned {
+			runtime.LockOSThread()
+			spent := unpinnedTime + now.Sub(b.deadline)
+			b.pinned, b.threadEnd = true, threadTime()+QueryTime-spent
+		}
+		b.setDeadline(now.Add(b.threadEnd - threadTime()))
 	}
-	return time.Now().After(b.deadline)
+	return now.After(b.deadline)
+}
+
+// unpin releases the thread to which isLate has pinned the goroutine, if any.
+func (b *budget) unpin() {
+	if b.pinned {
+		runtime.UnlockOSThread()
+		b.pinned = false
+	}
+}
+
+// threadTime returns the processor time that the current thread has used.
+func threadTime() time.Duration {
+	var used unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used) // Linux and macOS always have this clock.
+	return time.Duration(used.Nano())
 }
 
 // errLate returns the refusal of a query that has timed out.

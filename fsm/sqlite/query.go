@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// queryTime is the time limit of a query. The limit on VM steps is not enough, because a single step can
-// take long if its values are large.
-const queryTime = 10 * time.Second
+// QueryTime is the processor time that a query may use. The limit on VM steps is not enough, because a single step can
+// take long if its values are large. The first unpinnedTime counts in full, so that short queries need no measurement.
+const QueryTime, unpinnedTime = 10 * time.Second, time.Second
 
 // maxLargeBytes limits the size of the result when Query.Large is set. Each value counts for an extra
 // largeValueBytes, to cover its overhead in memory.

@@ -124,6 +124,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 		defer r.watchSpace(left)()
 	}
 	defer guardEngine(&err)()
+	defer left.unpin()
 	if err := r.sizeCache(); err != nil {
 		return err
 	}

@@ -66,9 +66,6 @@ func (t *Turn) End() {
 	t.cores.end(t, t.Context.Err() != nil)
 }
 
-// Paused returns the total time for which Err has paused the read.
-func (t *Turn) Paused() time.Duration { return t.paused }
-
 // Err implements context.Context.
 func (t *Turn) Err() error {
 	if err := t.Context.Err(); err != nil || !t.paced.Load() {
