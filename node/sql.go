@@ -254,9 +254,13 @@ func damagedDatabase(err error) error {
 // change.
 func (s *SQL) fault(ctx context.Context, err error) *fault.Error {
 	var f *fault.Error
+	interrupted := errors.As(err, &f) && f.SQLiteCode == sqlite.ErrTimeout.SQLiteCode
 	switch {
-	case errors.Is(ctx.Err(), context.Canceled) && errors.As(err, &f) && f.SQLiteCode == sqlite.ErrTimeout.SQLiteCode:
+	case interrupted && errors.Is(ctx.Err(), context.Canceled):
 		return fault.New(fault.Overloaded, "the query was canceled")
+	case interrupted && ctx.Err() != nil && f != sqlite.ErrTimeout && s.n.cfg.RequestTimeout > sqlite.QueryTime:
+		// On an idle node, the query would have finished or reached its own limit.
+		return fault.New(fault.Overloaded, "this node is too busy to finish the query within REQUEST_TIMEOUT_SECS")
 	case errors.As(err, &f):
 		one := *f
 		return &one
