@@ -18,15 +18,17 @@ type exactColumn struct {
 	how          conversion
 
 	// The scan fills the remaining fields. Each cellRef is the first value of its sort.
-	summary   column
-	notUTF8   cellRef
-	notASCII  cellRef
-	hex       cellRef // bytes such as \x00ff
-	notHex    cellRef
-	notFinite cellRef // NaN or an infinity
-	notNumber cellRef
-	nested    cellRef // an array or an object
-	notNested cellRef
+	summary    column
+	notUTF8    cellRef
+	notASCII   cellRef
+	hex        cellRef // bytes such as \x00ff
+	notHex     cellRef
+	notFinite  cellRef // NaN or an infinity
+	notNumber  cellRef
+	nested     cellRef // an array or an object
+	notNested  cellRef
+	boolean    cellRef // t or f
+	notBoolean cellRef
 }
 
 func (c *exactColumn) holdsBytes() bool { return c.given == "" && c.declared.blob }
@@ -45,7 +47,10 @@ func isNested(text string) bool {
 // observe records a value that is not NULL.
 func (c *exactColumn) observe(line int, text string) {
 	if c.holdsBytes() {
-		c.observeBytes(line, text)
+		c.observeHex(line, text)
+		if strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+			c.notASCII.set(line, text)
+		}
 		return
 	}
 	if !utf8.ValidString(text) {
@@ -65,16 +70,19 @@ func (c *exactColumn) observe(line int, text string) {
 	} else if text != "null" {
 		c.notNested.set(line, text)
 	}
+	if postgresBooleans[text] != "" {
+		c.boolean.set(line, text)
+	} else {
+		c.notBoolean.set(line, text)
+	}
+	c.observeHex(line, text)
 }
 
-func (c *exactColumn) observeBytes(line int, text string) {
+func (c *exactColumn) observeHex(line int, text string) {
 	if _, ok := parseBytea(text); ok {
 		c.hex.set(line, text)
 	} else {
 		c.notHex.set(line, text)
-	}
-	if strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
-		c.notASCII.set(line, text)
 	}
 }
 
@@ -89,7 +97,7 @@ func (t *exactTable) chooseConversion(i int) error {
 			c.notUTF8.line, name, errNotUTF8)
 	case c.escapes && c.holdsBytes():
 		return t.checkBytes(c, name)
-	case c.given != "":
+	case c.given != "", !c.declared.untyped():
 	case c.summary.notations[decimalPoint].numbers > 0 && !c.notNumber.found():
 		c.how.columnType = t.chooseForNumbers(c, name)
 	case c.holdsObjects:
@@ -97,14 +105,31 @@ func (t *exactTable) chooseConversion(i int) error {
 			fmt.Fprintf(t.notes, "warning: line %d, column %s: %s is not a JSON object, so it is read as text, "+
 				"in which filters find no fields\n", at.line, name, clip(quote(at.cell)))
 		}
-	case t.sql == nil && c.nested.found() && !c.notNested.found() && !t.isVector(c.nested.cell):
-		fmt.Fprintf(t.notes, "Column %s has arrays or objects, and is read as text. --types %[1]s=json reads it as JSON.\n",
-			name)
+	default:
+		t.reportText(c, name)
 	}
 	if t.sql != nil {
 		t.sql.newTypes[name] = c.summary.sqlType(c.how)
 	}
 	return nil
+}
+
+// reportText names an undeclared column that stays text, although its values seem to have had another type.
+func (t *exactTable) reportText(c *exactColumn, name string) {
+	note := func(values, advice string) {
+		fmt.Fprintf(t.notes, "Column %s has %s, and is read as text. %s.\n", name, values, advice)
+	}
+	losesStructure := t.sql == nil && c.nested.found() && !t.isVector(c.nested.cell)
+	switch {
+	case c.boolean.found() && !c.notBoolean.found():
+		note("only t or f", "--types "+name+"=boolean reads it as booleans")
+	case c.hex.found() && !c.notHex.found():
+		note("hexadecimal bytes", "An SQL column that is declared as BLOB stores bytes")
+	case losesStructure && c.notNested.found():
+		note("arrays or objects beside other values", "A file in JSON Lines keeps the type of each value")
+	case losesStructure:
+		note("arrays or objects", "--types "+name+"=json reads it as JSON")
+	}
 }
 
 // isVector reports whether the destination reads text as a vector.

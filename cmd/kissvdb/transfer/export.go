@@ -115,14 +115,16 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 	return model, format, err
 }
 
-// chooseFormat returns the format of the file. A dialect implies CSV if nothing else tells the format.
+// chooseFormat returns the format of the file. A dialect implies CSV for standard output, and for a name that promises
+// no other content, as .gz or .xlsx would.
 func (ex *Export) chooseFormat(m model) (format, error) {
 	f, err := findFormat(ex.Format, ex.File, m)
+	extension := strings.ToLower(filepath.Ext(ex.File))
 	switch {
 	case ex.Dialect == "":
 	case ex.Dialect != dialectPostgres:
 		return "", &OptionError{"--dialect", fmt.Sprintf("must be %s for an export, not %q", dialectPostgres, ex.Dialect)}
-	case ex.Format == "" && (err != nil || ex.File == "-"):
+	case ex.Format == "" && (extension == "" || extension == ".txt"):
 		return findFormat(string(formatCSV), ex.File, m)
 	case err == nil && f != formatCSV && f != formatTSV:
 		return "", &OptionError{"--dialect", "is for csv and tsv, but the --format is " + string(f)}

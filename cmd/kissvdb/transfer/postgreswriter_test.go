@@ -1,6 +1,10 @@
 package transfer
 
-import "testing"
+import (
+	"io"
+	"path/filepath"
+	"testing"
+)
 
 func TestExportTableForPostgres(t *testing.T) {
 	t.Parallel()
@@ -46,6 +50,31 @@ func TestExportDocumentsForPostgres(t *testing.T) {
 	got, _ := exportText(t, Export{Client: c, From: "doc/copy"})
 	if got != first+`{"_id":"c","ok":false,"x":null,"s":null}`+"\n" || report != "" {
 		t.Errorf("the copy has\n%s%s", got, report)
+	}
+}
+
+// TestLostTypesAreReported imports an export of --dialect postgres without --types.
+func TestLostTypesAreReported(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	importText(t, c, "doc/d", "d.json", `[{"_id":"a","ok":true,"x":{}},{"_id":"b","ok":false,"x":"y"}]`, Import{})
+	file, _ := exportText(t, Export{Client: c, From: "doc/d", Dialect: dialectPostgres})
+	_, report := importText(t, c, "doc/copy", "d.csv", file, Import{Dialect: dialectPostgres})
+	for _, want := range []string{"--types ok=boolean", "Column x has arrays or objects beside other values"} {
+		if !mentions(report, want) {
+			t.Errorf("the report lacks %q:\n%s", want, report)
+		}
+	}
+}
+
+func TestFileNamesForPostgres(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	for name, accepted := range map[string]bool{"a": true, "a.TXT": true, "a.tsv": true, "a.csv.gz": false, "a.xlsx": false} {
+		ex := Export{Client: c, From: "state", File: filepath.Join(t.TempDir(), name), Dialect: dialectPostgres, Report: io.Discard}
+		if _, err := ex.Run(t.Context()); (err == nil) != accepted {
+			t.Errorf("%s: the error is %v", name, err)
+		}
 	}
 }
 
