@@ -41,7 +41,8 @@ export function sqlImportButton(table) {
     const file = h('input', { type: 'file', onchange: update });
     update();
     ask({ title: t('Import'), body: [h('label', {}, t('File'), file), command,
-      h('small', {}, t('For a CSV file from PostgreSQL, add --dialect postgres.'))] });
+      h('small', {}, t('For a CSV file from PostgreSQL, add --dialect postgres.'), ' ',
+        t('For a file that MySQL wrote with INTO OUTFILE, add --dialect mysql.'))] });
   };
   return session.grants.may('write', 'sql') && h('button', { onclick }, t('Import'));
 }
