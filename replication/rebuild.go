@@ -72,9 +72,6 @@ func (h *Halter) othersHaveQuorum(ctx context.Context) bool {
 
 // majorityIsCurrent reports whether a majority of the given voters is up to date, without counting this node.
 func (h *Halter) majorityIsCurrent(ctx context.Context, voters []Member) bool {
-	if voters == nil {
-		voters = h.r.raft.Roster.Voters()
-	}
 	current := 0
 	for _, m := range voters {
 		if m.ID == h.r.cfg.ID {
@@ -89,20 +86,14 @@ func (h *Halter) majorityIsCurrent(ctx context.Context, voters []Member) bool {
 
 // quorumAnswer is the reply to peer.MethodQuorum.
 type quorumAnswer struct {
-	Voters []Member `json:"voters"` // nil if the member is older than version 0.6
+	Voters []Member `json:"voters"`
 }
 
 // askQuorum returns an error unless member m can confirm with a quorum that it has applied all committed entries.
 func (h *Halter) askQuorum(ctx context.Context, m Member) (quorumAnswer, error) {
 	ctx, cancel := h.r.WithTimeout(ctx, 2*h.r.cfg.Timeouts.Probe)
 	defer cancel()
-	answer, err := peer.CallJSON[quorumAnswer](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
-	// A member that runs version 0.4 lacks MethodQuorum. Ask it for a read index, which succeeds only
-	// if it is the leader.
-	if fault.Is(err, fault.NotEnabled) {
-		_, err = h.r.port.Call(ctx, m.Address, m.ID, peer.Control, peer.MethodReadIndex, nil)
-	}
-	return answer, err
+	return peer.CallJSON[quorumAnswer](ctx, h.r.port, m, peer.MethodQuorum, struct{}{})
 }
 
 // serveQuorum serves peer.MethodQuorum.

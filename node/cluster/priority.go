@@ -70,9 +70,7 @@ func (c *contest) winners(members []replication.MemberStatus, applied uint64, no
 		info := DecodeInfo(m.Info)
 		hasRoom := info.AtEase() && info.MemoryLow == "" && !info.SQLDiskLow
 		fit := m.Voter && m.Reachable && m.Applied >= applied && hasRoom
-		// m.Start is zero if the member runs an older version. Such a member is never chosen, because it could
-		// not hand the leadership back.
-		if c.contenders[m.ID].observe(m.Start, fit && m.Start != 0, now) && info.Priority > c.priority {
+		if c.contenders[m.ID].observe(m.Start, fit, now) && info.Priority > c.priority {
 			ids = append(ids, m.ID)
 		}
 	}

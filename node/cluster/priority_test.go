@@ -35,7 +35,6 @@ func TestFitVotersOfHigherPriorityWin(t *testing.T) {
 		"no vote":     func(m *replication.MemberStatus) { m.Voter = false },
 		"unreachable": func(m *replication.MemberStatus) { m.Reachable = false },
 		"behind":      func(m *replication.MemberStatus) { m.Applied-- },
-		"old version": func(m *replication.MemberStatus) { m.Start = 0 },
 		"low disk":    func(m *replication.MemberStatus) { *m = voter(m.ID, Info{Priority: 2, DiskLow: true}) },
 		"damaged":     func(m *replication.MemberStatus) { *m = voter(m.ID, Info{Priority: 2, Damaged: true}) },
 	} {

@@ -24,8 +24,7 @@ type View struct {
 	LastIndex  uint64 `json:"index"`    // index of the node's last log entry
 	LastTerm   uint64 `json:"last_term"`
 	Stalled    bool   `json:"stalled"` // whether the node is stuck on its disk, or in applying entries
-	// Distance is the node's round-trip time to a majority, on the logarithmic scale of the function Distance. It
-	// is zero for nodes of version 0.4, which do not send it.
+	// Distance is the node's round-trip time to a majority, on the logarithmic scale of the function Distance.
 	Distance int `json:"distance,omitempty"`
 }
 
@@ -36,21 +35,12 @@ const nearby = 10 * time.Millisecond
 // seldom changes the order of the nodes.
 func Distance(roundTrip time.Duration) int { return 1 + bits.Len64(uint64(roundTrip/nearby)) }
 
-// compareDistance orders a and b by Distance. They compare equal if either view has no Distance, because a node
-// that sends no Distance also ignores the field, and both nodes must compute the same order.
-func compareDistance(a, b View) int {
-	if a.Distance == 0 || b.Distance == 0 {
-		return 0
-	}
-	return cmp.Compare(a.Distance, b.Distance)
-}
-
 // compare orders possible candidates, best first. The node with the most up-to-date log comes first, because a
 // voter refuses a candidate whose log is behind its own. Ties go to a node that is not stalled, then to a node that
 // is already a candidate, then to the node with the shortest round trip to a majority, then to the lowest id.
 func compare(a, b View) int {
 	return cmp.Or(compareLogs(a, b), trueFirst(!a.Stalled, !b.Stalled), trueFirst(a.Standing, b.Standing),
-		compareDistance(a, b), cmp.Compare(a.ID, b.ID))
+		cmp.Compare(a.Distance, b.Distance), cmp.Compare(a.ID, b.ID))
 }
 
 // compareLogs orders a and b by their logs, the more up-to-date log first.

@@ -122,7 +122,7 @@ func (s Succession) rank(eligible []Report) []Report {
 			cmp.Compare(s.flaw(a), s.flaw(b)),
 			cmp.Compare(min(b.Applied, s.Applied), min(a.Applied, s.Applied)),
 			cmp.Compare(b.Priority, a.Priority),
-			compareDistance(a.View, b.View),
+			cmp.Compare(a.Distance, b.Distance),
 			compare(a.View, b.View),
 		)
 	})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/peer"
@@ -117,7 +116,7 @@ func (h *Handover) awaitProgress(ctx context.Context, member peer.Member, applie
 // linksOf asks member which other members it can reach. If member does not answer, it counts as missing this node.
 func (h *Handover) linksOf(ctx context.Context, member peer.Member, within time.Duration) Links {
 	links, err := peer.CallJSON[Links](ctx, h.cfg.Port, member, peer.MethodLinks, LinkQuery{Within: within})
-	if err != nil && !fault.Is(err, fault.NotEnabled) { // Version 0.5 does not know the method.
+	if err != nil {
 		return Links{Misses: []string{h.cfg.ID}}
 	}
 	return links

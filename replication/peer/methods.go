@@ -30,17 +30,12 @@ const (
 	MethodForwardTraced    = 10 // like MethodForward, but includes the ids of trace spans
 	MethodForwardUndecided = 11 // like MethodForward, for a retried batch that may already be in the log
 
-	// Version 0.3 does not support MethodCopy.
-	MethodCopy = 12 // reports that the caller was refused for running on a copy of a member's data directory
-
-	// Version 0.4 does not support the following methods.
+	MethodCopy     = 12 // reports that the caller was refused for running on a copy of a member's data directory
 	MethodHalted   = 13 // reports that the caller has halted
 	MethodRebuild  = 14 // asks a member that has halted or is stuck to replace its data
 	MethodQuorum   = 15 // asks a member to confirm that its cluster has a leader with a majority
 	MethodCopyInfo = 16 // like MethodInfo, for a node that is still receiving its first snapshot
-
-	// Version 0.5 does not support MethodLinks.
-	MethodLinks = 17 // asks a member which other members it cannot reach
+	MethodLinks    = 17 // asks a member which other members it cannot reach
 )
 
 var errMalformed = errors.New("replication: malformed message")
