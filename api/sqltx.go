@@ -78,10 +78,8 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	}
 	setStep(w, tx)
 	id := tx.ID()
-	// The prefix draftsMark tells the client that statements may be answered before they are replicated. Add
-	// the prefix only after all nodes have been upgraded: a client that sees it may use ids of the form
-	// ID.POSITION (see transactionID), which nodes of version 0.4 reject.
-	if r.Header.Get(draftsHeader) == "allow" && h.db.Upgraded() {
+	// The prefix draftsMark tells the client that statements may be answered before they are replicated.
+	if r.Header.Get(draftsHeader) == "allow" {
 		id = draftsMark + id
 	}
 	return w.replyChunked(offset, &struct {

@@ -270,11 +270,11 @@ func TestDiskTooFullToStart(t *testing.T) {
 	}
 }
 
-// TestDiskSnapshotsServeLastRelease checks that release 0.5.0 can install the snapshots of a node that is short of
+// TestDiskSnapshotsServeLastRelease checks that the last release can install the snapshots of a node that is short of
 // space, and can take that node's directory back. It also needs -release.
 func TestDiskSnapshotsServeLastRelease(t *testing.T) {
 	c, values, rows := newTmpfsCluster(t, 3, 2000), bulkKeys("data"), bulkRows("data")
-	before := buildCommit(t, "3d27cda")
+	before := buildRelease(t)
 	old := c.nodes[2]
 	old.args[0] = before.program()
 	c.nodes[0].resizeDisk(640)

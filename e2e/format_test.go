@@ -8,19 +8,30 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestOlderMember checks that writes that need a newer record format are refused until every member is
-// upgraded, and that afterwards no older node can join.
+// startWithFormat starts three nodes. At each of its starts, n3 claims the record format that format holds.
+func startWithFormat(t *testing.T, format *atomic.Uint64) *Cluster {
+	return Start(t, 3, Options{
+		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(id string, h *node.Hooks) {
+			if id == "n3" {
+				h.Format = format.Load()
+			}
+		},
+	})
+}
+
+// TestOlderMember checks that writes are refused until every member has reached record.FormatFloor, and that
+// afterwards no older node can join.
 func TestOlderMember(t *testing.T) {
 	t.Parallel()
-	var updated atomic.Bool
-	c := Start(t, 3, Options{
-		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
-		Hooks: func(id string, h *node.Hooks) { h.FirstFormat = id == "n3" && !updated.Load() },
-	})
+	var format atomic.Uint64
+	format.Store(record.FormatFloor - 1)
+	c := startWithFormat(t, &format)
 	old := c.members[2]
 	set := func(m *Member) error {
 		_, err := m.exec(t, "PRAGMA user_version = 7")
@@ -35,17 +46,10 @@ func TestOlderMember(t *testing.T) {
 			}
 		}
 	}
-	// Writes that do not need the new record format succeed while a member is old. But the event of an SQL
-	// statement does not list the changed rows yet.
 	count := func(text string) (n int) {
 		events, _, err := readStream(c.ctx(), c.Leader().Client, c.Leader().Node.Offset(), eventText)
 		c.must(err)
 		return strings.Count(events, text)
-	}
-	_, err := c.Leader().exec(t, "CREATE TABLE t(x)")
-	c.must(err)
-	if count(`"statements":1`) != 1 || count(`"changes"`) != 0 {
-		t.Error("a statement reports its changes before all members support that")
 	}
 	order := func() error {
 		_, err := c.Leader().Do(c.ctx(), http.MethodPost, "/v1/tx", map[string]any{"operations": []map[string]string{
@@ -54,16 +58,14 @@ func TestOlderMember(t *testing.T) {
 		}}, nil)
 		return err
 	}
-	if err := order(); err == nil || !strings.Contains(err.Error(), "update n3 ") {
-		t.Errorf("a transaction that needs last_insert_rowid(): %v", err)
-	}
 	refused("n3 is older")
 	old.Stop()
 	refused("n3 is away")
-	updated.Store(true)
+	format.Store(record.FormatFloor)
 	old.Restart()
 	c.wait("all to know that n3 is updated", func() error { return set(c.Leader()) })
-	c.must(set(old))
+	_, err := old.exec(t, "CREATE TABLE t(x)")
+	c.must(err)
 	_, err = old.exec(t, "INSERT INTO t VALUES (1)")
 	c.must(err)
 	if count(`"changes":[{"key":{"rowid":1},"op":"insert","rowid":1,"table":"t"}]`) != 1 {
@@ -83,7 +85,7 @@ func TestOlderMember(t *testing.T) {
 	cfg, log := old.Config, newTail(t)
 	cfg.ID, cfg.Peers, cfg.Join, cfg.Dir = "n4", nil, peerAddresses(c), t.TempDir()
 	cfg.PeerAddress, cfg.PeerBind, cfg.Logger = ports.Addresses(t, 1)[0], "", log.logger()
-	n, err := node.OpenWithHooks(cfg, node.Hooks{FirstFormat: true})
+	n, err := node.OpenWithHooks(cfg, node.Hooks{Format: record.FormatFloor - 1})
 	c.must(err)
 	defer n.Close(c.ctx())
 	c.wait("n4 to say why it is not taken in", func() error {
@@ -103,11 +105,8 @@ func TestOlderMember(t *testing.T) {
 // refused. The node cannot vote, and readiness would signal that it is safe to replace the next node.
 func TestNotReadyBeforeRejoining(t *testing.T) {
 	t.Parallel()
-	var outdated atomic.Bool
-	c := Start(t, 3, Options{
-		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
-		Hooks: func(id string, h *node.Hooks) { h.FirstFormat = id == "n3" && outdated.Load() },
-	})
+	var format atomic.Uint64
+	c := startWithFormat(t, &format)
 	c.wait("a record in a later format", func() error {
 		_, err := c.Leader().exec(t, "PRAGMA user_version = 7")
 		return err
@@ -115,7 +114,7 @@ func TestNotReadyBeforeRejoining(t *testing.T) {
 	wiped := c.members[2]
 	wiped.Stop()
 	c.must(os.RemoveAll(wiped.Config.Dir))
-	outdated.Store(true)
+	format.Store(record.FormatVersioned - 1)
 	wiped.Restart()
 	c.wait("the reason", func() error {
 		ready, why := wiped.Ready(c.ctx())
@@ -128,7 +127,7 @@ func TestNotReadyBeforeRejoining(t *testing.T) {
 		return nil
 	})
 	wiped.Stop()
-	outdated.Store(false)
+	format.Store(record.Format)
 	wiped.Restart()
 	c.nodes.WaitReady()
 }

@@ -237,6 +237,18 @@ func (c *Processes) replace(p *Process, v tree) {
 	c.WaitReady()
 }
 
+// skipTo stops all nodes, and then starts them with the program of version v, which may be several releases ahead.
+func (c *Processes) skipTo(v tree) {
+	c.t.Helper()
+	for _, p := range c.nodes {
+		p.stop()
+	}
+	for _, p := range c.nodes {
+		p.args[0] = v.program()
+		p.Start()
+	}
+}
+
 // commands lists the commands, with the flags and variables that their help names.
 func (v tree) commands(t *testing.T) (facts []string) {
 	command := regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)?)  `)

@@ -155,10 +155,8 @@ func TestReleaseHalted(t *testing.T) {
 	for _, p := range q.nodes {
 		p.command("backup", filepath.Join(t.TempDir(), "backup"), "--endpoints", p.URL)
 	}
-	for _, p := range []*Process{halted, followers[1], leader} {
-		p.stop()
-		p.args[0] = now.program()
-		p.Start()
+	q.skipTo(now)
+	for _, p := range q.nodes {
 		waitReadyz(t, p.Client, p != halted, "")
 	}
 	leader.command("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)

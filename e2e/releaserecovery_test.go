@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -36,10 +37,8 @@ func rebuildPastSpoiledLog(t *testing.T, before, now tree) {
 	leader, other, halted := q.nodes[0], q.nodes[1], q.nodes[2]
 	q.forgetPlan(leader, other)
 	waitReadyz(t, halted.Client, false, "has halted")
-	for _, p := range []*Process{halted, other, leader} {
-		p.stop()
-		p.args[0] = now.program()
-		p.Start()
+	q.skipTo(now)
+	for _, p := range q.nodes {
 		waitReadyz(t, p.Client, p != halted, "")
 	}
 	leader.command("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
@@ -64,11 +63,25 @@ func restoreWithoutQuorum(t *testing.T, before, _ tree) {
 }
 
 // snapshotAfterUpgrade checks that every node of an idle cluster takes a snapshot once the last node is upgraded.
+// Until then, the upgraded nodes must refuse writes, and must be able to return to the old version.
 func snapshotAfterUpgrade(t *testing.T, before, now tree) {
 	q := startJobQueue(t, 3, before)
-	q.replace(q.nodes[0], now)
-	q.replace(q.nodes[1], now)
 	q.createTasks()
+	first := q.nodes[0]
+	q.replace(first, now)
+	q.replace(q.nodes[1], now)
+	first.command("cluster", "lead", first.ID, "--endpoints", first.URL)
+	for _, p := range q.nodes[:2] {
+		_, err := p.exec(t, "DELETE FROM tasks")
+		if err == nil || !strings.Contains(err.Error(), "update "+q.nodes[2].ID+" (version ") {
+			t.Fatalf("a write through %s returns %v, want a refusal that names the old member", p.ID, err)
+		}
+	}
+	q.replace(first, before)
+	q.replace(first, now)
+	if _, err := q.nodes[2].exec(t, "DELETE FROM tasks"); err != nil {
+		t.Fatal(err)
+	}
 	older := map[string]bool{}
 	for _, p := range q.nodes {
 		for _, name := range p.snapshotDirs() {

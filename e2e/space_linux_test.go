@@ -156,8 +156,8 @@ func TestFastSQLLeavesRoomForDeletes(t *testing.T) {
 	c.fillAndFree("DELETE FROM bulk")
 }
 
-// TestReleaseSQLSpace takes a database of release 0.4.0, whose file cannot shrink, through an upgrade, a
-// rollback, full disks, and the conversion to a file that can shrink.
+// TestReleaseSQLSpace takes a database of release 0.4.0, whose file cannot shrink, through an upgrade,
+// full disks, and the conversion to a file that can shrink.
 func TestReleaseSQLSpace(t *testing.T) {
 	before, now := buildCommit(t, "20ca275"), tree{bin: buildDir()}
 	c := newProcesses(t, 3, "--sqlite-enabled")
@@ -169,30 +169,22 @@ func TestReleaseSQLSpace(t *testing.T) {
 	c.start()
 	c.mustExec(createBulk, "CREATE TABLE kept AS SELECT 1 a", "DROP TABLE bulk")
 
-	// Wipe the first node and start it with the current version, so that this version replays the DROP TABLE.
+	c.skipTo(now)
+	c.WaitReady()
+	c.checkSQLFiles(plainFile)
+
+	// A wiped node must end up with the same kind of file as the other nodes.
 	c.nodes[0].stopAndErase()
-	c.nodes[0].args[0] = now.program()
 	c.nodes[0].Start()
 	c.WaitReady()
 	c.checkSQLFiles(plainFile)
 
-	// Check that both versions can use a sparse database file: two upgraded nodes free disk space, and one of
-	// them is then downgraded. Stop the third node first, because it runs the old version, which cannot free
-	// disk space.
+	// Freeing disk space leaves a sparse file, which a node must be able to open again.
+	c.fillAndFree("DELETE FROM bulk")
 	c.replace(c.nodes[1], now)
-	c.nodes[2].stop()
-	upgraded := &Processes{t: t, nodes: c.nodes[:2]}
-	upgraded.fillAndFree("DELETE FROM bulk")
-	c.replace(c.nodes[1], before)
-	// The new leader refuses writes until it has measured the free disk space itself.
+	// A new leader refuses writes until it has measured the free disk space itself.
 	clienttest.WaitFor(t, "writes under the next leader", c.grow)
-	upgraded.mustExec("DROP TABLE bulk")
-	upgraded.checkSQLFiles(plainFile)
-
-	c.replace(c.nodes[1], now)
-	c.nodes[2].args[0] = now.program()
-	c.nodes[2].Start()
-	c.WaitReady()
+	c.mustExec("DROP TABLE bulk")
 	c.checkSQLFiles(plainFile)
 	c.fillAndFree("DROP TABLE bulk")
 	c.checkSQLFiles(plainFile)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -86,13 +87,32 @@ func openStored(t *testing.T, sample string) {
 			want.checkAnswers(t, p)
 		})
 	}
-	c.start()
+	c.startWithLateMember()
 	for _, p := range c.nodes {
 		if offset := want.checkAnswers(t, p); offset != want.Offset {
 			t.Errorf("%s is at offset %d, want %d", p.ID, offset, want.Offset)
 		}
 		want.checkStream(t, p)
 	}
+}
+
+// startWithLateMember starts three nodes, and checks that two of them accept a write before they have heard from the
+// third. The write is the start of an SQL transaction, which changes no data, and which the oldest formats lack.
+func (c *Processes) startWithLateMember() {
+	c.t.Cleanup(c.finish)
+	majority := c.nodes[:2]
+	for _, p := range majority {
+		p.Start()
+	}
+	for _, p := range majority {
+		waitReadyz(c.t, p.Client, true, "")
+		body := map[string]string{"mode": "deferred"}
+		if _, err := p.Do(requestContext(c.t), http.MethodPost, "/v1/sql/begin", body, nil); err != nil {
+			c.t.Errorf("%s refuses a transaction while a member is absent: %v", p.ID, err)
+		}
+	}
+	c.nodes[2].Start()
+	c.WaitReady()
 }
 
 func (want *storedData) checkAnswers(t *testing.T, p *Process) (offset uint64) {

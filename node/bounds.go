@@ -60,7 +60,6 @@ func worthChanging(current, wanted record.Bounds) bool {
 type bounder struct {
 	store     *fsm.FSM
 	members   *cluster.Members
-	formats   *formats
 	memory    *host.Memory
 	log       *slog.Logger
 	replicate replicateFunc
@@ -70,8 +69,6 @@ type bounder struct {
 	room atomic.Uint64
 	// observed is signaled each time that bounder.observe has updated the room field.
 	observed task.Signal
-	// outdatedAt is the last time that a member was found not to support record.Bounds.
-	outdatedAt atomic.Pointer[time.Time]
 	// advancedAt is the last time that bounder.advance was called because memory was short.
 	advancedAt time.Time
 }
@@ -120,7 +117,7 @@ func (b *bounder) adjust(ctx context.Context, wanted record.Bounds) {
 	due := table.Rows > 0 && table.Expiry <= now || uint64(table.Bytes) > current.Keys
 	idle := now-storeTime >= reserve.Interval.Milliseconds()/2
 	switch {
-	case worthChanging(current, wanted) && b.supported(ctx):
+	case worthChanging(current, wanted):
 		b.set(ctx, wanted)
 		b.log.Debug("set the bounds of tombstones and idempotency keys", "bounds", wanted)
 	case due && idle && b.begun():
@@ -146,15 +143,15 @@ func (b *bounder) set(ctx context.Context, bounds record.Bounds) {
 	}
 }
 
-// advance proposes a no-op record that members of all versions understand. Applying the record advances the
-// store's time and frees the memory that still holds the results of this node's most recent writes.
+// advance proposes a no-op record. Applying the record advances the store's time and frees the memory that still
+// holds the results of this node's most recent writes.
 func (b *bounder) advance(ctx context.Context) { b.propose(ctx, new(record.StateExpire).Append(nil)) }
 
-// begin is called before a write with an idempotency key. It proposes a record.Bounds if the log has none yet
-// and all members support it. The first such record enables per-client accounting: from then on, the memory of
+// begin is called before a write with an idempotency key. It proposes a record.Bounds if the log has none yet.
+// The first such record enables per-client accounting: from then on, the memory of
 // each idempotency key is charged to the client (the principal) that sent the key.
 func (b *bounder) begin(ctx context.Context) {
-	if !b.begun() && b.supported(ctx) {
+	if !b.begun() {
 		b.propose(ctx, new(record.Bounds).Append(nil))
 	}
 }
@@ -163,19 +160,6 @@ func (b *bounder) begin(ctx context.Context) {
 func (b *bounder) begun() (begun bool) {
 	b.store.View(func(v *fsm.View) { begun = v.Bounds.Keys != 0 })
 	return begun
-}
-
-// supported reports whether all members understand record.Bounds. A negative answer is cached for
-// formatPollInterval.
-func (b *bounder) supported(ctx context.Context) bool {
-	if at := b.outdatedAt.Load(); at != nil && time.Since(*at) < formatPollInterval {
-		return false
-	}
-	if b.formats.allSupport(ctx, record.FormatBounds) {
-		return true
-	}
-	b.outdatedAt.Store(new(time.Now()))
-	return false
 }
 
 // propose replicates rec and returns its result. An error is only logged, because the proposal is made again

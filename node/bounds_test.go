@@ -160,15 +160,17 @@ func TestTablesShrinkWhileWritesAreRefused(t *testing.T) {
 	testenv.WaitFor(t, write)
 }
 
-// TestNoBoundsBesideAnOlderMember checks that no record.Bounds is written while a member is outdated. That
-// member would understand neither the record nor later snapshots.
-func TestNoBoundsBesideAnOlderMember(t *testing.T) {
+// TestNoRecordsBelowFloor checks that a member below the floor stops both the writes of clients and the node's own
+// records. That member would understand neither the records nor later snapshots.
+func TestNoRecordsBelowFloor(t *testing.T) {
 	t.Parallel()
-	s := openSmall(t, 10<<20, func(c *settings) { c.FirstFormat = true })
-	if _, err := s.State.Put(timeout(t), put("k", "1"), s.keyed("ann", "put")); err != nil {
-		t.Fatal(err)
+	s := openSmall(t, 10<<20, func(c *settings) { c.Format = record.FormatFloor - 1 })
+	if _, err := s.State.Put(timeout(t), put("k", "1"), s.keyed("ann", "put")); !fault.Is(err, fault.Overloaded) {
+		t.Errorf("the write returns %v, want a refusal", err)
 	}
 	s.bounds.adjust(timeout(t), boundsFor(1<<20))
+	s.stamper.raiseFormat(timeout(t))
+	s.stamper.stamp(timeout(t), stampTimeout)
 	if format := usedFormat(s.fsm); format != 0 {
 		t.Errorf("the log has a record of format %d", format)
 	}

@@ -11,10 +11,7 @@ import (
 // Checksum makes every node hash its state at the same index of the log, and returns
 // the hash of this node. At equal indexes the hashes must be equal.
 func (n *Node) Checksum(ctx context.Context) (fsm.Checksum, error) {
-	var request record.Checksum
-	if n.formats.allSupport(ctx, record.FormatChecksumVersion) {
-		request.Version = record.ChecksumStoredColumns
-	}
+	request := record.Checksum{Version: record.ChecksumStoredColumns}
 	res, err := n.replicate(ctx, request.Append(nil))
 	if err != nil {
 		return fsm.Checksum{}, err

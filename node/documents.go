@@ -50,7 +50,7 @@ func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Re
 	var deleted uint64
 	for n := 0; ; n++ {
 		res, err := d.n.write(ctx, &step, w.part(n))
-		if fault.Is(err, fault.IdempotencyMismatch) && d.n.formats.allSupport(ctx, record.FormatDeleteStep) {
+		if fault.Is(err, fault.IdempotencyMismatch) {
 			// This may be a retried request, which must send the same record as the first attempt with its
 			// idempotency key. Step depends on the collection's size, which may have changed since that attempt,
 			// so try the opposite value.
@@ -69,13 +69,12 @@ func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Re
 }
 
 // dropsInSteps reports whether to drop a collection in small steps, which delay other writes less than large
-// steps do. It returns true if the collection is too large to be dropped atomically and all members support
-// small steps.
+// steps do. It returns true if the collection is too large to be dropped atomically.
 func (d *Docs) dropsInSteps(ctx context.Context, collection string) bool {
 	var reader *doc.Reader
 	d.n.fsm.View(func(v *fsm.View) { reader = v.Docs.Reader(collection, v.Offset, v.Time) })
 	count, err := reader.Count(ctx, nil)
-	return err == nil && count > record.MaxDocDelete && d.n.formats.allSupport(ctx, record.FormatDeleteStep)
+	return err == nil && count > record.MaxDocDelete
 }
 
 // DocCollection describes a collection of documents.

@@ -25,9 +25,6 @@ const (
 	expireSlack = 100 * time.Millisecond
 	// settleTimeout limits that wait.
 	settleTimeout = 300 * time.Millisecond
-	// lagPollTimeout limits how long enableLag waits for the members to report the record formats they
-	// support.
-	lagPollTimeout = 100 * time.Millisecond
 )
 
 // expirer deletes keys and vectors when they expire. While this node leads, it sleeps
@@ -36,11 +33,8 @@ const (
 type expirer struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
-	formats   *formats
 	log       *slog.Logger
 	replicate replicateFunc
-
-	polledAt time.Time // when enableLag last asked the members
 }
 
 func (e *expirer) run(ctx context.Context) {
@@ -76,7 +70,6 @@ func (e *expirer) expireDue(ctx context.Context) time.Duration {
 		if !ok {
 			return never
 		}
-		e.enableLag(ctx)
 		if wait := deadline - e.store.Now(); wait > 0 {
 			return time.Duration(min(wait, expireMaxSleep.Milliseconds())) * time.Millisecond
 		}
@@ -91,8 +84,14 @@ func (e *expirer) expireDue(ctx context.Context) time.Duration {
 // because the store's time has not reached deadline yet. The store's time can fall short if the proposal shared
 // its log entry with an older write, which gave the entry an earlier timestamp.
 func (e *expirer) expireOnce(ctx context.Context, deadline int64) (again bool) {
-	res, ok := e.propose(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
-	e.store.View(func(v *fsm.View) { again = ok && (res.Count > 0 || v.Time < deadline) })
+	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
+	defer cancel()
+	res, err := e.replicate(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
+	if err != nil {
+		e.log.Debug("cannot delete expired keys", "error", err)
+		return false
+	}
+	e.store.View(func(v *fsm.View) { again = res.Count > 0 || v.Time < deadline })
 	return again
 }
 
@@ -117,30 +116,4 @@ func (e *expirer) settle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout+latency)
 	defer cancel()
 	e.expireOnce(ctx, deadline)
-}
-
-// enableLag puts a record of record.FormatLag into the log once all members understand that format. From then
-// on, the timestamp of an entry may lag behind the leader's clock, so that an item does not expire while a write
-// that renews it is queued on the leader; see fsm.FSM.EncodeEntry.
-func (e *expirer) enableLag(ctx context.Context) {
-	if usedFormat(e.store) >= record.FormatLag || time.Since(e.polledAt) < formatPollInterval {
-		return
-	}
-	e.polledAt = time.Now()
-	poll, cancel := context.WithTimeout(ctx, lagPollTimeout+e.replica.RoundTrip())
-	defer cancel()
-	if e.formats.allSupport(poll, record.FormatLag) {
-		request := record.Wrap(record.Header{Format: record.FormatLag}, new(record.StateExpire).Append(nil))
-		e.propose(ctx, request.Encoded)
-	}
-}
-
-func (e *expirer) propose(ctx context.Context, rec []byte) (_ record.Result, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
-	defer cancel()
-	res, err := e.replicate(ctx, rec)
-	if err != nil {
-		e.log.Debug("cannot delete expired keys", "error", err)
-	}
-	return res, err == nil
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -19,15 +20,8 @@ import (
 // a record would stop them. Each member therefore reports the newest record format that it understands, and
 // a write that needs a newer format is refused until all members are upgraded. Once the log contains a
 // record of some format, nodes that do not understand that format cannot join.
-
-// formats.choose falls back to the following range of record formats while some members are outdated.
-const (
-	// newestFallbackFormat is the value that record.FormatVersioned had in the previous release.
-	newestFallbackFormat = 13
-	// If a member lacks even oldestFallbackFormat, legacyCheck decides whether the write can be sent without a
-	// format.
-	oldestFallbackFormat = 7
-)
+//
+// Nothing is negotiated below record.FormatFloor: a node proposes no write until the log has reached that format.
 
 // formatPollInterval is how often the members are asked for their record format, until all of them support
 // this node's format.
@@ -43,11 +37,10 @@ var errStarting = fault.New(fault.NoLeader, "this node has just started, and has
 type formats struct {
 	store   *fsm.FSM
 	members *cluster.Members
-	legacy  legacyCheck
+	replica *replication.Replica
 
-	// recovered is closed once this node has applied the entries that were committed when it started.
-	recovered <-chan struct{}
-
+	// atFloor is set once the log has reached record.FormatFloor, so that later writes need not lock the store.
+	atFloor atomic.Bool
 	// slowAt is the last time that a poll timed out while a member was outdated. It is nil if the last poll
 	// was fast.
 	slowAt atomic.Pointer[time.Time]
@@ -64,7 +57,7 @@ func formatRecord(format uint64) []byte {
 // The entry has no time. Followers apply it before they know that they have caught up, so they would take a time in
 // it for an old timestamp, and regard their clocks as estimates.
 func foundingEntry(format uint64) []byte {
-	if format == 0 {
+	if format < record.FormatFloor {
 		return nil
 	}
 	e := record.Entry{Records: [][]byte{formatRecord(min(format, record.FormatVersioned))}}
@@ -88,11 +81,32 @@ func (f *formats) awaitUsed(ctx context.Context, format uint64) (uint64, error) 
 		return used, nil
 	}
 	select {
-	case <-f.recovered:
+	case <-f.replica.Recovered():
 		return f.used(), nil
 	case <-ctx.Done():
 		return 0, errStarting
 	}
+}
+
+// awaitFloor waits until the leader has raised the log to record.FormatFloor. It returns an error at once if a member
+// is too old for that format, or if this node serves no writes.
+func (f *formats) awaitFloor(ctx context.Context) error {
+	if f.atFloor.Load() {
+		return nil
+	}
+	if err := f.replica.Refusal(); err != nil {
+		return err
+	}
+	if err := f.require(ctx, record.FormatFloor); err != nil {
+		return err
+	}
+	for f.used() < record.FormatFloor {
+		if !task.Sleep(ctx, cluster.StartPollInterval) {
+			return errStarting
+		}
+	}
+	f.atFloor.Store(true)
+	return nil
 }
 
 // require returns an error unless all members understand the given record format.
@@ -112,71 +126,47 @@ func (f *formats) require(ctx context.Context, format uint64) error {
 }
 
 // choose returns the record format that determines how p is applied: the newest format that affects p and
-// that all members understand. It returns an error if a member cannot decode p, or if an older format would
-// give a wrong result. guarded is true if the write carries the access rules of a token.
+// that all members understand. It returns an error if a member cannot decode p. guarded is true if the write
+// carries the access rules of a token.
 func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64, error) {
-	oldest := record.FormatOf(p.encoded)
-	if guarded {
-		oldest = max(oldest, record.FormatGuarded)
+	if err := f.awaitFloor(ctx); err != nil {
+		return 0, err
 	}
+	oldest := record.FormatOf(p.encoded)
 	if err := f.require(ctx, oldest); err != nil {
 		return 0, err
 	}
-	needed := record.NeedsVersion(p.encoded)
-	if !needed && oldest >= record.FormatVectorPutAll {
-		// Return the required format, so that it is written to the request's header. From the header, the store
-		// learns that the log uses this format, and nodes that cannot decode the format can no longer join.
-		// Without the header, the store would miss the format if a transaction is refused before it reaches the
-		// operation that needs the format.
+	switch {
+	case record.NeedsVersion(p.encoded):
+	case oldest >= record.FormatVectorPutAll:
+		// The header tells the store that the log uses this format, even if a transaction is refused before it
+		// reaches the operation that needs the format.
 		return oldest, nil
-	}
-	if !needed {
-		if keeps, err := f.keepsAsGroup(ctx, p); err != nil || keeps {
-			return record.FormatGroups, err
-		}
-	}
-	if !needed && !guarded {
+	case len(p.operations) >= idempotency.MinGroup:
+		return record.FormatGroups, nil
+	case !guarded:
 		return 0, nil
 	}
 	if f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
 	}
-	if _, err := f.awaitUsed(ctx, record.FormatVersioned); err != nil {
-		return 0, err
-	}
-	for format := uint64(newestFallbackFormat); format >= oldestFallbackFormat; format-- {
-		if f.allSupport(ctx, format) {
-			return max(format, oldest, f.used()), nil
-		}
-	}
-	if !needed {
-		return 0, nil
-	}
-	switch differs, err := f.legacy.differs(ctx, p.operations); {
-	case err != nil:
-		return 0, fault.From(err)
-	case differs:
-		return oldestFallbackFormat, f.require(ctx, oldestFallbackFormat)
-	case record.HasSQL(p.encoded) && f.allSupport(ctx, record.FormatCaptureRowChanges):
-		return record.FormatCaptureRowChanges, nil
-	}
-	return 0, nil
+	used, err := f.awaitUsed(ctx, record.FormatVersioned)
+	return max(used, oldest), err
 }
 
-// keepsAsGroup reports whether to write p in record.FormatGroups. That format matters only for a transaction of
-// many small writes. It keeps the transaction's stored result for as long as its idempotency key, whereas older
-// formats may evict the result early.
-//
-// Until the log uses the preceding format, record.FormatStamps, keepsAsGroup returns false without polling the
-// members. Such transactions are frequent, and polling would slow them down during a rolling upgrade.
-func (f *formats) keepsAsGroup(ctx context.Context, p *proposal) (bool, error) {
-	if len(p.operations) < idempotency.MinGroup {
-		return false, nil
+// next returns the format to which the leader can raise the log, or zero if the log has to keep its format.
+func (f *formats) next(ctx context.Context) uint64 {
+	switch used := f.used(); {
+	case used >= record.FormatVersioned:
+	case f.allSupport(ctx, record.FormatVersioned):
+		return record.FormatVersioned
+	case used < record.FormatFloor:
+		// A canceled poll says nothing about the members.
+		if names, _ := f.outdated(ctx, record.FormatFloor); len(names) == 0 && ctx.Err() == nil {
+			return record.FormatFloor
+		}
 	}
-	if used, err := f.awaitUsed(ctx, record.FormatGroups); err != nil || used < record.FormatStamps {
-		return false, err
-	}
-	return f.allSupport(ctx, record.FormatGroups), nil
+	return 0
 }
 
 // allSupport reports whether all members understand the given record format. If a recent poll timed out, it
@@ -193,7 +183,8 @@ func (f *formats) allSupport(ctx context.Context, format uint64) bool {
 	return err == nil && len(names) == 0
 }
 
-// outdated describes the members that are not known to understand format.
+// outdated describes the members that are not known to understand format. A member that has not answered since
+// this node started counts as having record.FormatFloor.
 func (f *formats) outdated(ctx context.Context, format uint64) (names []string, err error) {
 	start := time.Now()
 	members := f.members.Poll(ctx)
@@ -208,8 +199,8 @@ func (f *formats) outdated(ctx context.Context, format uint64) (names []string, 
 		switch {
 		case last.Format >= format:
 		case answered:
-			names = append(names, m.ID+" (version "+versionOf(m)+")")
-		default:
+			names = append(names, m.ID+" (version "+cmp.Or(last.Version, "unknown")+")")
+		case format > record.FormatFloor:
 			names = append(names, m.ID+" (it cannot be reached; remove it if it is gone)")
 		}
 	}
@@ -219,13 +210,6 @@ func (f *formats) outdated(ctx context.Context, format uint64) (names []string, 
 		f.slowAt.Store(nil)
 	}
 	return names, nil
-}
-
-func versionOf(m replication.MemberStatus) string {
-	if v := cluster.DecodeInfo(m.Info).Version; v != "" {
-		return v
-	}
-	return "unknown"
 }
 
 // discover polls the members until all are known to support this node's record format. Their answers are cached,

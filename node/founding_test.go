@@ -20,7 +20,7 @@ import (
 // one of the founders. The writes arrive before the first election.
 func TestFormatWithoutFounder(t *testing.T) {
 	t.Parallel()
-	n := foundWithoutFounder(t, false)
+	n := foundWithoutFounder(t, record.Format)
 	single := put("a", "1")
 	group := proposalOf(&single)
 	group.operations = slices.Repeat(group.operations, idempotency.MinGroup)
@@ -43,15 +43,18 @@ func TestFormatWithoutFounder(t *testing.T) {
 	writes.Wait()
 }
 
-// TestFormatWithoutOutdatedFounder checks that the log stays readable for an outdated founder that is down.
+// TestFormatWithoutOutdatedFounder checks that an outdated founder that is down counts as having the floor, and no
+// newer format.
 func TestFormatWithoutOutdatedFounder(t *testing.T) {
 	t.Parallel()
-	n := foundWithoutFounder(t, true)
-	if _, err := n.State.Batch(timeout(t), *atomicBatch(), nil); err != nil {
-		t.Fatal(err)
-	}
-	if used := n.formats.used(); used != 0 {
-		t.Errorf("the log has a record of format %d", used)
+	for _, format := range []uint64{record.FormatFloor - 1, record.FormatFloor} {
+		n := foundWithoutFounder(t, format)
+		if _, err := n.State.Batch(timeout(t), *atomicBatch(), nil); err != nil {
+			t.Fatal(err)
+		}
+		if used := n.formats.used(); used != record.FormatFloor {
+			t.Errorf("with a founder of format %d, the log has format %d", format, used)
+		}
 	}
 }
 
@@ -64,15 +67,15 @@ func proposalOf(op Operation) *proposal {
 }
 
 // foundWithoutFounder restarts all but the first node of bootstrapWithoutLeader, and returns one of them.
-func foundWithoutFounder(t *testing.T, outdated bool) *Node {
-	configs := bootstrapWithoutLeader(t, outdated)
+func foundWithoutFounder(t *testing.T, format uint64) *Node {
+	configs := bootstrapWithoutLeader(t, format)
 	openFounder(t, configs[1], Hooks{})
 	return openFounder(t, configs[2], Hooks{})
 }
 
-// bootstrapWithoutLeader lets three founders bootstrap, and stops them before they can elect a leader. If outdated
-// is true, the first founder supports only the first record format.
-func bootstrapWithoutLeader(t *testing.T, outdated bool) (configs []Config) {
+// bootstrapWithoutLeader lets three founders bootstrap, and stops them before they can elect a leader. The first
+// founder reports the given record format.
+func bootstrapWithoutLeader(t *testing.T, format uint64) (configs []Config) {
 	var peers []Peer
 	for i, address := range ports.Addresses(t, 3) {
 		peers = append(peers, Peer{ID: fmt.Sprint("n", i), Address: address})
@@ -90,7 +93,11 @@ func bootstrapWithoutLeader(t *testing.T, outdated bool) (configs []Config) {
 			Events: event.Config{SegmentBytes: 1 << 20, Retention: 4, Ring: 64, BufferSize: 64},
 		}
 		configs = append(configs, cfg)
-		nodes = append(nodes, openFounder(t, cfg, Hooks{Failpoint: refuseRaft, FirstFormat: outdated && i == 0}))
+		hooks := Hooks{Failpoint: refuseRaft}
+		if i == 0 {
+			hooks.Format = format
+		}
+		nodes = append(nodes, openFounder(t, cfg, hooks))
 	}
 	for _, n := range nodes {
 		testenv.Eventually(t, "the bootstrap", func() bool { return len(n.replica.MemberIDs()) == len(peers) })

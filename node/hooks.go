@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"time"
@@ -15,8 +16,7 @@ import (
 // Hooks lets a test replace a node's environment and shrink its internal limits. A zero
 // field means the default, or the real machine.
 type Hooks struct {
-	// FirstFormat makes the node report that it supports only the first record format.
-	FirstFormat     bool
+	Format          uint64        // the newest record format that the node claims to understand
 	Heartbeat       time.Duration // heartbeat and election timeouts
 	StaleAfter      time.Duration // how far a node may be behind before it is stale
 	SnapshotEntries uint64        // log entries after which a snapshot is due
@@ -40,6 +40,7 @@ type Hooks struct {
 }
 
 func (h *Hooks) setDefaults() {
+	h.Format = cmp.Or(h.Format, record.Format)
 	if h.Wall == nil {
 		h.Wall = time.Now
 	}
@@ -52,12 +53,4 @@ func (h *Hooks) setDefaults() {
 	if h.Machine == nil {
 		h.Machine = func(store *fsm.FSM) replication.StateMachine { return store }
 	}
-}
-
-// format returns the newest record format that the node reports to the other members.
-func (h *Hooks) format() uint64 {
-	if h.FirstFormat {
-		return 0
-	}
-	return record.Format
 }

@@ -23,7 +23,7 @@
 //
 // Everything else is done by components that own their state and do not refer to Node:
 //
-//	format.go, legacy.go           record formats during a rolling upgrade
+//	format.go                      record formats during a rolling upgrade
 //	apikey.go                      whether a node without an API key may serve
 //	health.go, warnings.go         Health: liveness, readiness and warnings
 //	failure.go                     the error that stops the node

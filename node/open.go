@@ -214,7 +214,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		},
 		Cluster: replication.Cluster{
 			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Permanent: c.Permanent, Configured: configured,
-			Format:      h.format(),
+			Format:      h.Format,
 			Info:        b.info,
 			AdmitMember: func(info []byte) error { return checkJoiningFormat(b.store, info) },
 			Clock:       func() replication.Reading { return replication.Reading(b.store.Reading()) },
@@ -305,7 +305,7 @@ func (b *builder) info() []byte {
 	}
 	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed, Priority: b.cfg.Priority,
-		Format: b.hooks.format(), Offset: b.store.Offset(), Checksums: b.store.Checksums(),
+		Format: b.hooks.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
 		SQLBusy: sql.Busy, SQLNoRoom: sql.NoRoom, SQLAwaitsRoom: sql.AwaitsRoom, Indexing: isIndexing(b.store),
 		DiskState: b.disk.State(), DiskNear: b.disk.Near(), DiskFull: b.disk.Free() < space.ForDeletes,
 		MemoryLow: b.memory.Shortage(), StaleMS: NeverUpToDate.Milliseconds(),
@@ -341,23 +341,19 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		members.LoadContacts(cfg.Dir)
 	}
 	n.Members = members
-	n.formats = &formats{
-		store: store, members: members,
-		legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered(),
-	}
-	n.expirer = &expirer{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
+	n.formats = &formats{store: store, members: members, replica: replica}
+	n.expirer = &expirer{store: store, replica: replica, log: log, replicate: n.replicate}
 	n.gates = newGates(replica.BatchBytes)
 	n.sqlQueue = &sqlQueue{
 		store: store, replica: replica, members: members, log: log, replicate: n.replicate, gate: n.gates.sql,
 	}
-	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log, replicate: n.replicate}
+	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log}
 	n.indexer = &indexer{
 		store: store, members: members, memory: b.memory, log: log, replicate: n.replicate,
 		builds: make(chan *indexRequest, maxQueuedBuilds), requests: map[uint64]*indexRequest{},
 	}
 	n.bounds = &bounder{
-		store: store, members: members, formats: n.formats, memory: b.memory, log: log, replicate: n.replicate,
-		observed: task.NewSignal(),
+		store: store, members: members, memory: b.memory, log: log, replicate: n.replicate, observed: task.NewSignal(),
 	}
 	n.Reserves = reserve.New(reserve.Config{
 		Store: store, Replica: replica, Members: members, Disk: b.disk, Memory: b.memory, Logger: log,

@@ -66,7 +66,7 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 		return res, err
 	}
 	planner := plan.New(p.operations, p.inTx)
-	if planner == nil || format < record.FormatPlans {
+	if planner == nil {
 		return send(nil)
 	}
 	return n.proposePlanned(ctx, planner, w.Meter, send)
@@ -75,7 +75,7 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 // send makes one attempt at a write and reports its cost to w.Meter. An expensive write first waits for its
 // admission.
 func (n *Node) send(ctx context.Context, h record.Header, p *proposal, w *Write) (record.Result, error) {
-	if h.Format >= record.FormatQueued && record.HasSQL(p.encoded) {
+	if record.HasSQL(p.encoded) {
 		return n.sendSQL(ctx, h, p, w)
 	}
 	var gate *writeGate
@@ -137,6 +137,9 @@ func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Wri
 // rec must not be changed afterwards: it may still be on its way to the leader after a
 // timeout.
 func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error) {
+	if err := n.formats.awaitFloor(ctx); err != nil {
+		return record.Result{}, err
+	}
 	out, err := n.replica.Propose(ctx, rec)
 	if err != nil {
 		return record.Result{}, fault.From(err)

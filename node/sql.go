@@ -54,14 +54,7 @@ func (s *SQL) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Resu
 
 // plan prepares x for the log and validates it. open is true if x is part of an open transaction.
 func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
-	allowed := sqlite.Allowed{Reads: x.Script}
-	if open {
-		used, err := s.n.formats.awaitUsed(ctx, sqlite.FormatTemporary)
-		if err != nil {
-			return err
-		}
-		allowed.Temporary = used >= sqlite.FormatTemporary
-	}
+	allowed := sqlite.Allowed{Reads: x.Script, Temporary: open}
 	if err := syntax.Plan(x, open); err != nil {
 		return err
 	}

@@ -24,9 +24,6 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 // was aborted.
 func (s *SQL) Abort(ctx context.Context) (aborted bool, offset uint64, err error) {
 	n := s.n
-	if err := n.formats.require(ctx, record.FormatSQLLimits); err != nil {
-		return false, 0, err
-	}
 	if err := n.Await(ctx, Read{Linearizable: true}); err != nil {
 		return false, 0, err
 	}

@@ -57,9 +57,6 @@ func (s *SQL) Begin(
 	return t, res.Offset, nil
 }
 
-// Upgraded reports whether the log shows that no member runs version 0.4 or older.
-func (s *SQL) Upgraded() bool { return s.n.formats.used() >= record.FormatStamps }
-
 // SQLTransaction is one caller's handle to a transaction that may have begun on any node. If the
 // transaction is not open, all methods return fault.TransactionEnded.
 //
@@ -109,10 +106,9 @@ func IsSQLTransactionID(id string) bool {
 	return err == nil && n>>63 == 1
 }
 
-// advance updates t.After and t.Drafts after a statement, provided that all members support
-// record.FormatDrafts.
+// advance updates t.After and t.Drafts after a statement.
 func (t *SQLTransaction) advance(to record.SQLPosition, drafts int) {
-	if !to.IsZero() && t.s.n.formats.used() >= record.FormatDrafts {
+	if !to.IsZero() {
 		t.After, t.Drafts = to, drafts
 	}
 }
@@ -181,10 +177,7 @@ func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []
 	return a, ok
 }
 
-func (t *SQLTransaction) mayBypassLog() bool {
-	n := t.s.n
-	return !t.After.IsZero() && n.failure.err() == nil && n.formats.used() >= record.FormatDrafts
-}
+func (t *SQLTransaction) mayBypassLog() bool { return !t.After.IsZero() && t.s.n.failure.err() == nil }
 
 // log writes a step of the transaction to the log and waits for its answer.
 func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (sqltx.Answer, error) {

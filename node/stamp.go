@@ -23,14 +23,12 @@ const (
 // stamper ensures that the last write is followed by a stamp. A stamp holds the leader's log index, its offset and
 // a running hash of its results, and every node compares these values with its own. Each log entry carries the
 // stamp for the previous entry, so an idle leader has to add a no-op entry after the last write. No-op entries also
-// start the time of a new store. Once all members have been upgraded, they turn stamps on and raise the log's
-// record format.
+// start the time of a new store. They raise the log's record format, too.
 type stamper struct {
-	store     *fsm.FSM
-	replica   *replication.Replica
-	formats   *formats
-	log       *slog.Logger
-	replicate replicateFunc
+	store   *fsm.FSM
+	replica *replication.Replica
+	formats *formats
+	log     *slog.Logger
 }
 
 func (s *stamper) run(ctx context.Context) {
@@ -42,25 +40,20 @@ func (s *stamper) run(ctx context.Context) {
 		s.store.View(func(v *fsm.View) { index, storeTime = v.Index, v.Time })
 		idle := index == previous
 		previous = index
-		if idle || storeTime == 0 || s.formats.used() < record.FormatStamps {
+		if idle || storeTime == 0 {
 			s.stamp(ctx, stampTimeout)
 		}
 	}
 }
 
-// raiseFormat makes the leader put a record of record.FormatVersioned into the log as soon as all members support
-// it. Later writes then get the corrections of that format even while a member cannot be asked.
+// raiseFormat makes the leader put a record of a newer format into the log as soon as the members allow it. Later
+// writes then get the corrections of that format even while a member cannot be asked.
 func (s *stamper) raiseFormat(ctx context.Context) {
-	if s.formats.used() >= record.FormatVersioned || !s.replica.Status().Leads {
+	if !s.replica.Status().Leads {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, stampTimeout)
-	defer cancel()
-	if !s.formats.allSupport(ctx, record.FormatVersioned) {
-		return
-	}
-	if _, err := s.replicate(ctx, formatRecord(record.FormatVersioned)); err != nil {
-		s.log.Debug("cannot raise the record format", "error", err)
+	if format := s.formats.next(ctx); format != 0 {
+		s.propose(ctx, formatRecord(format), stampTimeout)
 	}
 }
 
@@ -68,16 +61,17 @@ func (s *stamper) raiseFormat(ctx context.Context) {
 // stamp is a hash of the leader's results, against which the followers verify their own results.
 func (s *stamper) stamp(ctx context.Context, timeout time.Duration) {
 	var due bool
-	s.store.View(func(v *fsm.View) { due = v.Unstamped })
-	if !due || !s.replica.Status().Leads {
-		return
+	s.store.View(func(v *fsm.View) { due = v.Unstamped && v.Format >= record.FormatFloor })
+	if due && s.replica.Status().Leads {
+		s.propose(ctx, record.Noop{}.Append(nil), timeout)
 	}
+}
+
+// propose adds a no-op record to the log. Unlike Node.replicate, it does not wait for record.FormatFloor.
+func (s *stamper) propose(ctx context.Context, noop []byte, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if !s.formats.allSupport(ctx, record.FormatStamps) {
-		return
-	}
-	if _, err := s.replicate(ctx, record.Noop{}.Append(nil)); err != nil {
-		s.log.Debug("cannot add a stamp to the log", "error", err)
+	if _, err := s.replica.Propose(ctx, noop); err != nil {
+		s.log.Debug("cannot add a stamp or a record format to the log", "error", err)
 	}
 }

@@ -23,8 +23,7 @@ type Write struct {
 	Meter Meter
 	// LockWaitMS limits the wait for the SQL write lock.
 	LockWaitMS record.Optional
-	// SQLLimits holds the limits, such as the timeout, for the SQL in the write. They take effect only once all
-	// members understand record.FormatSQLLimits.
+	// SQLLimits holds the limits, such as the timeout, for the SQL in the write.
 	SQLLimits record.SQLLimits
 
 	principal []byte
@@ -69,12 +68,9 @@ func (w *Write) part(n int) *Write {
 
 // header returns the request header for w with the given record format and encoded plan.
 func (w *Write) header(format uint64, plan []byte) record.Header {
-	h := record.Header{Format: format, Plan: plan, Rules: w.rules, SQLLimits: w.SQLLimits}
+	h := record.Header{Format: format, Plan: plan, Rules: w.rules, SQLLimits: w.SQLLimits, Progress: w.progress}
 	if w.Idempotent() {
 		h.Principal, h.Key = w.principal, []byte(w.key)
-	}
-	if format >= record.FormatDrafts {
-		h.Progress = w.progress
 	}
 	return h
 }

@@ -272,8 +272,8 @@ var consensusMutations = []mutation{
 		name:   "unknown-founders",
 		breaks: "a new cluster uses the current record format while a founder is down",
 		file:   "node/format.go",
-		old:    "if format == 0 {\n\t\treturn nil",
+		old:    "if format < record.FormatFloor {\n\t\treturn nil",
 		new:    "if format <= record.Format {\n\t\treturn nil",
-		by:     test("node", "TestFormatWithoutFounder"), says: "gets format 0",
+		by:     test("node", "TestFormatWithoutFounder"), says: "gets format 13",
 	},
 }

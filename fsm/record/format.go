@@ -21,6 +21,10 @@ const Format = 14
 // affect the records for which NeedsVersion is true.
 const FormatVersioned = 14
 
+// FormatFloor is the oldest format that a member must understand for this program to write to its log. Apply still
+// supports all formats, because old logs must replay. The floor must not exceed the format of the last release.
+const FormatFloor = 13
+
 // Format 0 (release 0.1.0) consists of the kinds from KindStatePut to KindStateCheck.
 
 // Format 1 (release 0.2.0) adds KindSQLScript.

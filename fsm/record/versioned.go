@@ -58,9 +58,8 @@ func splitVersioned(rec []byte) ([][]byte, error) {
 	return [][]byte{v.Record}, err
 }
 
-// CaptureRowChanges wraps rec so that its SQL events list the changed rows. It is used while some member is
-// too old to understand Versioned. Like Versioned, it goes outside the Idempotent wrapper. Layout: kind,
-// record.
+// CaptureRowChanges wraps rec so that its SQL events list the changed rows. Only logs from before Versioned
+// contain this wrapper. Like Versioned, it goes outside the Idempotent wrapper. Layout: kind, record.
 func CaptureRowChanges(rec []byte) []byte {
 	return append([]byte{byte(KindCaptureRowChanges)}, rec...)
 }

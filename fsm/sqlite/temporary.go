@@ -3,16 +3,11 @@ package sqlite
 import (
 	"fmt"
 	"math"
-
-	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 // A client's transaction may create temporary objects. They are stored in the writing connection, which no
 // other request uses while the transaction holds the write lock. At the end of the transaction that
 // connection is replaced, which drops all temporary objects in constant time.
-
-// FormatTemporary is the first record format in which a client's transaction may create temporary objects.
-const FormatTemporary = record.FormatTemporary
 
 // maxTemporary is how many bytes the temporary tables and indexes may have.
 const maxTemporary = 512 << 20

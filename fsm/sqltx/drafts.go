@@ -28,9 +28,6 @@ const (
 	// run without being logged. Unlogged steps do not restart the transaction's idle timeout, so the leader
 	// adds the window to that timeout.
 	maxDraftWindowMS = 1000
-	// legacyDraftWindowMS takes the place of maxDraftWindowMS while the leader may be running version 0.4,
-	// which extends the idle timeout by at most this much.
-	legacyDraftWindowMS = 100
 )
 
 var (
@@ -51,12 +48,7 @@ type drafts struct {
 // draftWindowMS returns for how long after its last logged step t is allowed to run steps without logging
 // them. This period starts when the leader proposes the logged step, so replicating that step uses up part
 // of it.
-func (t *transaction) draftWindowMS() int64 {
-	if t.format == 0 { // The transaction began in an old record format, so the leader may still run version 0.4.
-		return min(t.timeoutMS/16, legacyDraftWindowMS)
-	}
-	return min(t.timeoutMS/8, maxDraftWindowMS)
-}
+func (t *transaction) draftWindowMS() int64 { return min(t.timeoutMS/8, maxDraftWindowMS) }
 
 // inDraftWindow reports whether t is allowed to run a step at the given time without logging it. That
 // requires t to hold the write lock, and its last logged step to be recent enough. It is called with
