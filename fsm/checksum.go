@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // keptChecksums is how many checksums a node reports. It also limits how many copies of the stores may wait
@@ -57,7 +58,7 @@ type checksums struct {
 	wg  sync.WaitGroup
 	log *slog.Logger
 	// wake signals that a job is pending. Its capacity is 1.
-	wake   chan struct{}
+	wake   task.Signal
 	cancel context.CancelFunc
 
 	// requested is the checksum version that the current entry asks for. Only the applying goroutine uses
@@ -84,7 +85,7 @@ type checksumJob struct {
 
 func newChecksums(log *slog.Logger) *checksums {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &checksums{log: log, wake: make(chan struct{}, 1), cancel: cancel, changed: make(chan struct{})}
+	c := &checksums{log: log, wake: task.NewSignal(), cancel: cancel, changed: make(chan struct{})}
 	c.wg.Go(func() { c.run(ctx) })
 	return c
 }
@@ -108,10 +109,7 @@ func (c *checksums) start(z *frozen) {
 	c.pending = append(c.pending, &checksumJob{frozen: z, version: c.requested})
 	c.newest, c.requested = z.index, 0
 	c.notify()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	c.wake.Notify()
 }
 
 // skip records that there will be no hash for the entry at index.

@@ -1,15 +1,19 @@
 package fsm
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/internal/task"
+)
 
 // deadline is the time at which the next key or vector expires. The applying goroutine sets it, and the
 // goroutine that proposes expiry records reads it.
 type deadline struct {
 	at      atomic.Int64 // Unix ms, or 0 if nothing expires
-	changed chan struct{}
+	changed task.Signal
 }
 
-func newDeadline() *deadline { return &deadline{changed: make(chan struct{}, 1)} }
+func newDeadline() *deadline { return &deadline{changed: task.NewSignal()} }
 
 func (d *deadline) next() (ms int64, ok bool) {
 	ms = d.at.Load()
@@ -29,8 +33,5 @@ func (d *deadline) set(ms int64, ok bool) {
 		// No signal is needed: the waiting goroutine wakes at the old, earlier deadline and checks again.
 		return
 	}
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
+	d.changed.Notify()
 }

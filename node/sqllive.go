@@ -106,7 +106,7 @@ func (q *LiveQuery) AwaitChange(ctx context.Context) error {
 	if rest := liveInterval - time.Since(q.ranAt); rest > 0 && !task.Sleep(ctx, rest) {
 		return ctx.Err()
 	}
-	changed := make(chan struct{}, 1)
+	changed := task.NewSignal()
 	var tick <-chan time.Time
 	for i := range q.statements {
 		basis := &q.statements[i].basis

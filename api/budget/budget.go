@@ -19,6 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/resources"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -71,7 +72,7 @@ type Budget struct {
 func New(size int64, stall time.Duration) *Budget {
 	b := &Budget{fixedSize: size, stall: stall, moving: newQueue(), unread: newQueue()}
 	for kind := range kinds {
-		b.pools[kind] = &pool{budget: b, kind: kind, queue: newQueue(), freed: make(chan struct{}, 1)}
+		b.pools[kind] = &pool{budget: b, kind: kind, queue: newQueue(), freed: task.NewSignal()}
 	}
 	return b
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/admission"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // A pool is the memory of one kind of request. It is safe for concurrent use.
@@ -20,7 +21,7 @@ type pool struct {
 	overdraft, urgentOverdraft overdraft
 
 	// freed wakes a transfer that waits for room to grow.
-	freed chan struct{}
+	freed task.Signal
 
 	ended  atomic.Uint64 // the number of stalled transfers that were ended
 	usedUp atomic.Bool
@@ -80,15 +81,7 @@ func (p *pool) endGrowth(g *growth) {
 		p.wanted -= g.missing
 	}
 	p.resize()
-	p.wake()
-}
-
-// wake lets one of the growing transfers look for room.
-func (p *pool) wake() {
-	select {
-	case p.freed <- struct{}{}:
-	default:
-	}
+	p.freed.Notify()
 }
 
 // stats returns the statistics of the queue, in which the growing transfers count as waiting.

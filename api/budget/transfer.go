@@ -256,7 +256,7 @@ func (t *Transfer) Yield() {
 func (t *Transfer) Release() {
 	if t.grant != nil {
 		t.grant.Release()
-		t.pool.wake()
+		t.pool.freed.Notify()
 	}
 	t.grant, t.charged, t.held = nil, 0, 0
 	t.moving.Release()

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // span is an inclusive range of offsets. The zero value is empty.
@@ -33,7 +35,7 @@ type inbox struct {
 	// values.
 	needsPrevious bool
 	// woken tells the subscription that it has new events to read. It has capacity 1.
-	woken chan struct{}
+	woken task.Signal
 	// sends is set if the subscription's last batch had events to send. The dispatcher uses it to estimate
 	// how much CPU time waking the subscription costs.
 	sends atomic.Bool
@@ -55,8 +57,8 @@ const idle = ^uint64(0)
 // subscription does that itself.
 type dispatcher struct {
 	readers *readers
-	active  atomic.Bool   // whether any subscription has a filter
-	raised  chan struct{} // signals that there are new events; has capacity 1
+	active  atomic.Bool // whether any subscription has a filter
+	raised  task.Signal // signals that there are new events
 
 	// round is held while events are dispatched. It guards the following fields and is locked before mu.
 	round     sync.Mutex
@@ -75,7 +77,7 @@ type dispatcher struct {
 
 func newDispatcher(r *readers) *dispatcher {
 	return &dispatcher{
-		readers: r, raised: make(chan struct{}, 1),
+		readers: r, raised: task.NewSignal(),
 		cursor: Cursor{shared: r, splits: true}, previous: previousReader{source: r.previous},
 		interests: newInterests(), inboxes: map[*inbox]struct{}{}, unfiltered: map[*inbox]struct{}{},
 	}
@@ -84,36 +86,20 @@ func newDispatcher(r *readers) *dispatcher {
 // raise tells the dispatcher that a new view was published. It never blocks.
 func (d *dispatcher) raise() {
 	if d.active.Load() {
-		wake(d.raised)
-	}
-}
-
-// wake signals c, a channel of capacity 1, without blocking. It returns false if a signal was already
-// pending.
-func wake(c chan<- struct{}) bool {
-	select {
-	case c <- struct{}{}:
-		return true
-	default:
-		return false
+		d.raised.Notify()
 	}
 }
 
 func (d *dispatcher) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.raised:
-		}
+	d.raised.Serve(ctx, 0, func(ctx context.Context) {
 		for more := true; more && ctx.Err() == nil; {
 			var cost time.Duration
 			cost, more = d.dispatch(ctx)
 			pause(ctx, timer, cost)
 		}
-	}
+	})
 }
 
 // join adds a subscription. Its inbox gets the events that were not dispatched yet.
@@ -231,8 +217,10 @@ func (d *dispatcher) touch(t *topic, e *Event) {
 func deliver(inboxes map[*inbox]struct{}, events span) (cost time.Duration) {
 	for in := range inboxes {
 		in.due.extend(events)
+		pending := len(in.woken) > 0
+		in.woken.Notify()
 		switch {
-		case !wake(in.woken):
+		case pending:
 		case in.sends.Load():
 			cost += wakeCost
 		default:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 type previousValues struct {
 	horizon func() uint64 // returns the offset up to which no subscription needs previous values
 	log     *slog.Logger
-	raised  chan struct{} // signals that maxPreviousInMemory is exceeded; has capacity 1
+	raised  task.Signal // signals that maxPreviousInMemory is exceeded
 
 	// settling is held while groups are dropped or spilled. It is locked before mu.
 	settling sync.Mutex
@@ -58,7 +59,7 @@ type valueGroup struct {
 }
 
 func newPreviousValues(file *spillFile, log *slog.Logger) *previousValues {
-	return &previousValues{file: file, log: log, raised: make(chan struct{}, 1)}
+	return &previousValues{file: file, log: log, raised: task.NewSignal()}
 }
 
 // add stores the previous values of events. It is called before the events are published.
@@ -110,7 +111,7 @@ func (p *previousValues) openGroup(offset uint64) *valueGroup {
 // events are visible, and never blocks.
 func (p *previousValues) published() {
 	if p.memory() > maxPreviousInMemory {
-		wake(p.raised)
+		p.raised.Notify()
 	}
 }
 

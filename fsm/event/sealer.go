@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // sealer seals full segments, oldest first, and empties the trash of the catalog. It runs on
@@ -18,7 +19,7 @@ import (
 type sealer struct {
 	catalog *catalog
 	log     *slog.Logger
-	work    chan struct{} // signals that there may be something to seal or delete; has capacity 1
+	work    task.Signal // signals that there may be something to seal or delete
 
 	// mu is held while the sealer seals a segment or deletes files, and while it is paused. It is locked
 	// before catalog.mu.
@@ -29,11 +30,11 @@ type sealer struct {
 }
 
 func newSealer(c *catalog, log *slog.Logger) *sealer {
-	return &sealer{catalog: c, log: log, work: make(chan struct{}, 1)}
+	return &sealer{catalog: c, log: log, work: task.NewSignal()}
 }
 
 // wake makes the sealer look for work. It never blocks.
-func (s *sealer) wake() { wake(s.work) }
+func (s *sealer) wake() { s.work.Notify() }
 
 // pause gives the caller exclusive access to the segment files until it calls resume.
 func (s *sealer) pause() (resume func()) {
@@ -47,12 +48,7 @@ func (s *sealer) pause() (resume func()) {
 }
 
 func (s *sealer) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.work:
-		}
+	s.work.Serve(ctx, 0, func(ctx context.Context) {
 		s.mu.Lock()
 		s.catalog.emptyTrash()
 		s.mu.Unlock()
@@ -60,7 +56,7 @@ func (s *sealer) run(ctx context.Context) {
 		for more := true; more && ctx.Err() == nil && s.waiting.Load() == 0; {
 			more = s.sealNext(failed)
 		}
-	}
+	})
 }
 
 // sealNext seals the oldest full segment, skipping the given set of failed segments. If sealing fails, it

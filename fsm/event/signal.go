@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 // about as long as the cursors need to send their events. So with many streams, each stream sends several
 // events at a time, and writes still get CPU time.
 type signal struct {
-	raised chan struct{} // signals the run method to wake the cursors; has capacity 1
+	raised task.Signal // signals the run method to wake the cursors
 
 	waiting atomic.Int64 // number of wait calls since the last wake
 
@@ -34,7 +36,7 @@ type signal struct {
 }
 
 func newSignal() *signal {
-	return &signal{raised: make(chan struct{}, 1), ch: make(chan struct{})}
+	return &signal{raised: task.NewSignal(), ch: make(chan struct{})}
 }
 
 // wait returns a channel that is closed after the next call of raise. The caller must check for new events
@@ -49,22 +51,15 @@ func (s *signal) wait() <-chan struct{} {
 // raise wakes the waiting cursors asynchronously after a new view was published. It never blocks.
 func (s *signal) raise() {
 	if s.waiting.Load() > 0 {
-		wake(s.raised)
+		s.raised.Notify()
 	}
 }
 
 func (s *signal) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			s.wake()
-			return
-		case <-s.raised:
-		}
-		pause(ctx, timer, time.Duration(s.wake())*wakeCost)
-	}
+	s.raised.Serve(ctx, 0, func(ctx context.Context) { pause(ctx, timer, time.Duration(s.wake())*wakeCost) })
+	s.wake()
 }
 
 // pause sleeps to give the woken streams time to run. The duration is their estimated CPU cost, capped at

@@ -2,6 +2,8 @@ package event
 
 import (
 	"context"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // MaxSelected is the approximate limit on the rendered size of a Subscription's batch. An event that is larger
@@ -31,7 +33,7 @@ func (l *Log) Subscribe(after uint64, f Filter, pacer Pacer) *Subscription {
 	s := &Subscription{
 		cursor: Cursor{shared: l.readers, splits: true},
 		filter: f, pacer: pacer, previous: previousReader{source: l.readers.previous},
-		inbox: &inbox{needsPrevious: f.comparesItems(), woken: make(chan struct{}, 1)},
+		inbox: &inbox{needsPrevious: f.comparesItems(), woken: task.NewSignal()},
 	}
 	s.inbox.reading.Store(after)
 	l.readers.dispatcher.join(&s.filter, s.inbox)

@@ -9,6 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // These constants limit transactions. Changing them changes the results of existing log entries.
@@ -69,9 +70,9 @@ type transaction struct {
 // other exported methods are safe for concurrent use.
 type Table struct {
 	db            *sqlite.Store
-	changed       chan struct{} // see Changed
-	begun         uint64        // number of transactions that the current entry has begun
-	agendaChanged bool          // true if the current entry has changed the Agenda
+	changed       task.Signal // see Changed
+	begun         uint64      // number of transactions that the current entry has begun
+	agendaChanged bool        // true if the current entry has changed the Agenda
 	pauses        pauses
 
 	// mu guards the fields below and the contents of the transactions. Only the applying goroutine modifies
@@ -86,7 +87,7 @@ type Table struct {
 }
 
 func newTable(db *sqlite.Store) *Table {
-	return &Table{db: db, changed: make(chan struct{}, 1), open: map[uint64]*transaction{}}
+	return &Table{db: db, changed: task.NewSignal(), open: map[uint64]*transaction{}}
 }
 
 // nextID returns the id that the next transaction will get, which is never 0. The id depends on the time,
@@ -369,8 +370,5 @@ func (tb *Table) publish(q *queue) {
 	tb.mu.Lock()
 	tb.deadline, tb.waiting, tb.waitingBytes = deadline, len(q.waiting), q.bytes
 	tb.mu.Unlock()
-	select {
-	case tb.changed <- struct{}{}:
-	default:
-	}
+	tb.changed.Notify()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/resources"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // maintainer does the background work on collections: it quantizes new rows, builds graphs, vacuums, and
@@ -21,9 +22,9 @@ type maintainer struct {
 	wg     sync.WaitGroup
 
 	// maintain wakes the goroutine that runs quickRound. Its capacity is 1.
-	maintain chan struct{}
+	maintain task.Signal
 	// buildGraphs wakes the goroutine that builds graphs. Its capacity is 1.
-	buildGraphs chan struct{}
+	buildGraphs task.Signal
 
 	// garbage estimates the bytes that graph builds have made unreachable. See addGarbage.
 	garbage atomic.Int64
@@ -45,7 +46,7 @@ const (
 )
 
 func newMaintainer(s *Store) *maintainer {
-	k := &maintainer{s: s, maintain: make(chan struct{}, 1), buildGraphs: make(chan struct{}, 1)}
+	k := &maintainer{s: s, maintain: task.NewSignal(), buildGraphs: task.NewSignal()}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.wg.Go(func() { k.loop(k.maintain, quickPeriod, k.quickRound) })
 	if !s.cfg.NoIndex {
@@ -61,12 +62,8 @@ func (k *maintainer) close() {
 
 // wake makes both goroutines check for work. It never blocks.
 func (k *maintainer) wake() {
-	for _, signal := range []chan struct{}{k.maintain, k.buildGraphs} {
-		select {
-		case signal <- struct{}{}:
-		default:
-		}
-	}
+	k.maintain.Notify()
+	k.buildGraphs.Notify()
 }
 
 // loop runs the callback after each signal, at most once per period. If the callback returns true, loop runs it

@@ -53,7 +53,7 @@ func (s Signal) Serve(ctx context.Context, pause time.Duration, do func(context.
 		case <-s:
 		}
 		do(ctx)
-		if !Sleep(ctx, pause) {
+		if ctx.Err() != nil || pause > 0 && !Sleep(ctx, pause) {
 			return
 		}
 	}
