@@ -127,11 +127,12 @@ func (r *Reader) Time(what string) int64 {
 	return int64(v)
 }
 
-// flags reads a byte in which only the known bits may be set.
+// flags reads a byte in which only the known bits may be set. Every decoder must read its flags with this method,
+// because TestFormatOfEveryFlag finds them by its error.
 func (r *Reader) flags(known byte, what string) byte {
 	f := r.Byte(what)
 	if f&^known != 0 {
-		r.fail(what)
+		r.fail(fmt.Sprintf("%s: %#x has bits outside %#x", what, f, known))
 		return 0
 	}
 	return f
