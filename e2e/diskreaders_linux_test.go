@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -53,14 +54,15 @@ func TestDiskOutranksExport(t *testing.T) {
 			c.awaitEqual()
 			export := beginExport(t, p, "SELECT * FROM rows")
 			defer export.Body.Close()
+			var received bytes.Buffer
 			for range rounds {
 				c.overwrite(rows, rows.count)
-				if _, err := io.CopyN(io.Discard, export.Body, 16<<10); err != nil {
+				if _, err := io.CopyN(&received, export.Body, 16<<10); err != nil && !errors.Is(err, io.EOF) {
 					t.Fatal(err)
 				}
 			}
 			c.awaitEqual()
-			rest, err := io.ReadAll(export.Body)
+			rest, err := io.ReadAll(io.MultiReader(&received, export.Body))
 			if err != nil || !bytes.Contains(rest, []byte("writes need the disk space")) {
 				t.Errorf("the export ends with %q, %v", rest[max(len(rest)-100, 0):], err)
 			}
