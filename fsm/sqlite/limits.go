@@ -70,7 +70,7 @@ type budget struct {
 	pinned    bool          // see isLate
 	threadEnd time.Duration // the threadTime at which a pinned query has used up QueryTime
 	lifted    bool          // true if the request's own timeout replaces the default limits
-	evicted   atomic.Bool   // set by Reader.watchSpace
+	evicted   *atomic.Bool  // set by Reader.watchSpace
 	timedOut  bool          // the query was canceled or its deadline has passed
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -104,7 +105,7 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 // queryBudget returns the budget of a query.
 func queryBudget(ctx context.Context) *budget {
 	left, now := newBudget(), time.Now()
-	left.Context = ctx
+	left.Context, left.evicted = ctx, new(atomic.Bool)
 	if limits, ok := ctx.Value(queryLimitsKey{}).(record.SQLLimits); ok {
 		left.end, left.lifted = now.Add(limits.Timeout()), limits.Lifted()
 	}

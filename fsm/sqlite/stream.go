@@ -160,12 +160,12 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 // explain converts the error of a query to a *fault.Error for the client, if the cause is the statement
 // itself or a full disk. Other errors are failures of this machine, and are not converted.
 func (r *Reader) explain(left *budget, err error) error {
-	switch interrupted := errors.Is(err, sqlite3.INTERRUPT); {
+	switch interrupted := errors.Is(err, sqlite3.INTERRUPT) && left.timedOut; {
 	case err == nil || r.c == nil:
 		return err
 	case interrupted && left.evicted.Load():
 		return errEvicted
-	case interrupted && left.timedOut:
+	case interrupted:
 		return left.errLate()
 	}
 	switch f, lost := r.c.classify(err); {
