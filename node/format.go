@@ -21,7 +21,7 @@ import (
 // a write that needs a newer format is refused until all members are upgraded. Once the log contains a
 // record of some format, nodes that do not understand that format cannot join.
 //
-// Nothing is negotiated below record.FormatFloor: a node proposes no write until the log has reached that format.
+// Nothing is negotiated below record.FormatFloor: a node accepts no write until the log has reached that format.
 
 // formatPollInterval is how often the members are asked for their record format, until all of them support
 // this node's format.
@@ -107,6 +107,15 @@ func (f *formats) awaitFloor(ctx context.Context) error {
 	}
 	f.atFloor.Store(true)
 	return nil
+}
+
+// admit is like awaitFloor, but lets rec pass if the log already has its format. Old members go on accepting writes,
+// and a leader must expire their keys and advance their SQL. The writes of this node's clients wait in choose.
+func (f *formats) admit(ctx context.Context, rec []byte) error {
+	if f.atFloor.Load() || record.FormatOf(rec) <= f.used() {
+		return nil
+	}
+	return f.awaitFloor(ctx)
 }
 
 // require returns an error unless all members understand the given record format.

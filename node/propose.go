@@ -137,7 +137,7 @@ func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Wri
 // rec must not be changed afterwards: it may still be on its way to the leader after a
 // timeout.
 func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error) {
-	if err := n.formats.awaitFloor(ctx); err != nil {
+	if err := n.formats.admit(ctx, rec); err != nil {
 		return record.Result{}, err
 	}
 	out, err := n.replica.Propose(ctx, rec)
