@@ -156,9 +156,9 @@ func TestReleaseHalted(t *testing.T) {
 		p.command("backup", filepath.Join(t.TempDir(), "backup"), "--endpoints", p.URL)
 	}
 	q.skipTo(now)
-	for _, p := range q.nodes {
-		waitReadyz(t, p.Client, p != halted, "")
-	}
+	waitReadyz(t, leader.Client, true, "")
+	waitReadyz(t, followers[1].Client, true, "")
+	waitReadyz(t, halted.Client, false, "has halted")
 	leader.command("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
 	waitReadyz(t, halted.Client, true, "")
 	q.work()

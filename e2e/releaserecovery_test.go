@@ -38,9 +38,9 @@ func rebuildPastSpoiledLog(t *testing.T, before, now tree) {
 	q.forgetPlan(leader, other)
 	waitReadyz(t, halted.Client, false, "has halted")
 	q.skipTo(now)
-	for _, p := range q.nodes {
-		waitReadyz(t, p.Client, p != halted, "")
-	}
+	waitReadyz(t, leader.Client, true, "")
+	waitReadyz(t, other.Client, true, "")
+	waitReadyz(t, halted.Client, false, "has halted")
 	leader.command("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
 	waitReadyz(t, halted.Client, true, "")
 	q.expectCopied("1,2")

@@ -30,7 +30,7 @@ func TestFormatOfEveryFlag(t *testing.T) {
 		want := goldenFlags(t, format, got)
 		for _, line := range got {
 			if !slices.Contains(want, line) {
-				t.Errorf("%s, but nodes of format %d do not know that: see \"Add a field\" in CONTRIBUTING.md", line, format)
+				t.Errorf("%s, but nodes of format %d lack it: see \"Add a field\" in CONTRIBUTING.md", line, format)
 			}
 		}
 		for _, line := range want {
