@@ -92,3 +92,36 @@ func (p console) uncountedDelete() {
 	p.holds("SELECT count(*) FROM hubs", "0")
 	p.exec("DROP TABLE spokes")
 }
+
+// costlyCascade updates and deletes a row although counting its cascade makes each write exceed the limit on work.
+// The page simulates that refusal, because reaching the limit takes seconds on every node.
+func (p console) costlyCascade() {
+	p.t.Helper()
+	p.exec(`CREATE TABLE firms(id INTEGER PRIMARY KEY); INSERT INTO firms VALUES (1);
+		CREATE TABLE plants(firm REFERENCES firms ON UPDATE CASCADE ON DELETE CASCADE); INSERT INTO plants VALUES (1)`)
+	p.openTable("firms")
+	p.eval(`{
+		const send = fetch;
+		const refusal = {error: 'sqlite_error', sqlite_code: 'SQLITE_INTERRUPT', message: 'takes too long'};
+		window.fetch = async (url, request) => {
+			if (!/(UPDATE|DELETE FROM) ..firms.*RECURSIVE/.test(request?.body)) return send(url, request);
+			const {headers} = await send(url, {...request, body: '{"sql":"DELETE FROM firms WHERE 0"}'});
+			return Response.json(refusal, {status: 400, headers});
+		};
+	}`)
+	confirmTwice := func(label string) {
+		p.click(label)
+		for _, count := range []string{": 1", ": ?"} {
+			p.wait("dialog .effects", count)
+			p.click(label)
+		}
+		p.wait("body:not(:has(dialog))", "")
+	}
+	p.openRow(1)
+	p.set("id", "2")
+	confirmTwice("Save")
+	p.settled()
+	p.holds("SELECT firm FROM plants", "2")
+	confirmTwice("Delete")
+	p.holds("SELECT count(*) FROM plants", "0")
+}

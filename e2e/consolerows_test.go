@@ -33,6 +33,7 @@ func TestConsoleRows(t *testing.T) {
 	p.cascadingDelete()
 	p.cascadingUpdate()
 	p.uncountedDelete()
+	p.costlyCascade()
 	p.constraintsAndTriggers()
 	p.lostResponse()
 	p.liveRows()

@@ -14,7 +14,7 @@ import {
 } from './row.js';
 import { expectedType, isWritable } from './schema.js';
 import { DEFAULT, NULL, display } from './value.js';
-import { REFUSED, mayInsertAgain, newWrite, send } from './write.js';
+import { REFUSED, countedTooLong, mayInsertAgain, newWrite, send } from './write.js';
 
 /** @typedef {import('./value.js').Values} Values */
 /** @typedef {import('./write.js').Write} Write */
@@ -214,11 +214,12 @@ export class RowForm {
     if (!this.#owner.signal.aborted) this.#owner.open(name);
   }
 
-  /** Returns the write that saves the edits, or undefined if the user rejects its effects on other rows. */
-  async #prepare() {
+  /** Returns the write that saves the edits, or undefined if the user rejects its effects on other rows.
+   *  @param {string} [problem] why the write cannot count these rows */
+  async #prepare(problem) {
     const schema = this.#schema;
     if (!this.#base) return newWrite(insertStatement(schema, this.#edits));
-    const impact = await readImpact(schema, this.#base, this.#edits);
+    const impact = await readImpact(schema, this.#base, this.#edits, problem);
     if (impact.effects.length) {
       const title = t('Save {name}?', { name: this.#title });
       if (!await ask({ title, body: await describeImpact(impact), action: t('Save'), danger: true })) return undefined;
@@ -230,19 +231,20 @@ export class RowForm {
    *  @param {Write} write
    *  @param {Values} [edits] */
   async #whyUnwritten({ counts }, edits) {
-    const impact = this.#base && await readImpact(this.#schema, this.#base, edits);
+    const impact = counts === undefined ? undefined : this.#base && await readImpact(this.#schema, this.#base, edits);
     return new Error(impact?.counts === counts
       ? t('Nothing was written. A trigger may have ignored the change.')
       : t('Nothing was written, because the number of affected rows has changed. Try again to see the number.'));
   }
 
-  /** @returns {Promise<void>} */
-  async #write() {
+  /** @param {string} [problem] why the write cannot count the affected rows
+   *  @returns {Promise<void>} */
+  async #write(problem) {
     const [invalid] = [...this.#fields.values()].filter(field => !field.validate());
     if (invalid) return invalid.focus();
     if (this.#pending && !this.#base && !await mayInsertAgain(this.#pending)) return;
     const repeated = !!this.#pending;
-    const write = this.#pending ?? await this.#prepare();
+    const write = this.#pending ?? await this.#prepare(problem);
     if (!write) return;
     this.#pending = write;
     this.#outdated.hidden = true;
@@ -254,6 +256,7 @@ export class RowForm {
     } catch (/** @type {any} */ error) {
       if (repeated ? REFUSED.includes(error.code) : error.code !== 'unknown_outcome') this.#pending = undefined;
       this.#storeDraft();
+      if (countedTooLong(write, error)) return this.#write(error.message);
       if (error.code !== 'rows_mismatch') throw error;
       const stored = await this.#read();
       if (!this.#base || this.#isBase(stored)) throw await this.#whyUnwritten(write, this.#edits);
@@ -283,19 +286,24 @@ export class RowForm {
     if (await confirmDiscard(this.#title)) this.#finish(this.#name);
   }
 
-  async #remove() {
+  /** @param {string} [problem] why the deletion cannot count the affected rows
+   *  @returns {Promise<void>} */
+  async #remove(problem) {
     const base = /** @type {Values} */ (this.#base);
-    const impact = await readImpact(this.#schema, base);
+    const impact = await readImpact(this.#schema, base, undefined, problem);
     const write = newWrite(deleteStatement(this.#schema, base, impact.guard), impact.counts);
     const body = await describeImpact(impact);
     if (this.#owner.signal.aborted) return; // The user has left the row while the console was counting.
     let found = true;
+    let tooLong = '';
     const run = () => send(write).catch(error => {
-      if (error.code !== 'rows_mismatch') throw error;
-      found = false;
+      if (countedTooLong(write, error)) tooLong = error.message;
+      else if (error.code === 'rows_mismatch') found = false;
+      else throw error;
     });
     const title = t('Delete {name}?', { name: this.#title });
     if (!await ask({ title, body, action: t('Delete'), danger: true, run })) return;
+    if (tooLong) return this.#remove(tooLong);
     const theirs = found ? undefined : await this.#read();
     if (theirs) {
       if (this.#isBase(theirs)) throw await this.#whyUnwritten(write);

@@ -44,15 +44,17 @@ async function changedColumns(db, schema, key, edits) {
  * @param {Schema} schema
  * @param {Values} row
  * @param {Values} [edits]
+ * @param {string} [problem] why the write cannot count the rows; if it is given, only the tables are listed
  * @returns {Promise<Impact>}
  */
-export async function readImpact(schema, row, edits) {
+export async function readImpact(schema, row, edits, problem) {
   const db = session.background.with({ consistency: 'linearizable' });
   const key = /** @type {Key} */ (keyOf(schema, row));
   const cascade = await readCascade(db, schema, edits && await changedColumns(db, schema, key, edits));
   const [cause, ...steps] = cascade.steps;
   /** @type {Impact} */ const uncounted = { cause, effects: steps, guard: () => '1' };
   if (!steps.length) return uncounted;
+  if (problem) return { ...uncounted, problem };
   try {
     /** @type {any[]} */ const params = [];
     const [{ counts }] = await db.query(`SELECT ${countReached(cascade, key, params)} AS counts`, params);

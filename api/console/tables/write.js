@@ -29,6 +29,10 @@ export const newWrite = (statement, counts) =>
 /** @param {Write} write */
 export const send = ({ sql, params, id }) => session.once(id).exec(sql, params, { expect_rows: 1 });
 
+/** Returns whether a write has exceeded the limit on work, and may succeed if it does not count the affected rows.
+ *  @type {(write: Write, error: any) => boolean} */
+export const countedTooLong = ({ counts }, error) => counts !== undefined && error.sqlite_code === 'SQLITE_INTERRUPT';
+
 /** Returns whether an insert may be repeated. It asks the user if the cluster may not recognize the first attempt.
  *  @param {Write} write */
 export async function mayInsertAgain(write) {
