@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // largeEntry is more than a node with a full disk accepts along with a change of the members.
@@ -101,21 +100,16 @@ func TestDemotedNodeRejoinsBesideFullVoter(t *testing.T) {
 	})
 }
 
-// TestUncommittedDemotionAdmitsNobody lets a wiped voter repeat its request while only the leader has its demotion.
+// TestUncommittedDemotionAdmitsNobody lets a wiped voter ask to join while its demotion cannot commit.
 func TestUncommittedDemotionAdmitsNobody(t *testing.T) {
-	var stalled atomic.Bool
-	tune := func(cfg *Config) {
-		cfg.Timeouts.Enqueue = cfg.Timeouts.Heartbeat / 8 // Several requests time out before the leader's lease ends.
-		cfg.Failpoint = func(p failpoint.Point) error {
-			for p.Name == failpoint.BeforeAppend && cfg.ID == "n2" && stalled.Load() {
-				time.Sleep(10 * time.Millisecond)
-			}
-			return nil
+	simulateFullVoter(t, func(t *testing.T, c *testCluster, fill func()) {
+		fill()
+		must(t, c.proposeLarge())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if c.nodes["n1"].raft.Roster.Demote(ctx, "n3") == nil {
+			t.Fatal("the full voter has stored the demotion")
 		}
-	}
-	simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
-		stalled.Store(true)
-		defer stalled.Store(false)
 		c.crash("n3")
 		n3 := c.startOn("n3", t.TempDir())
 		time.Sleep(time.Minute)

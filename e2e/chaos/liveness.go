@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/kissvdb/kissvdb/replication/consensus"
 )
 
 // The ordinary faults are healed before a run asks for progress, so they cannot show a cluster that waits for a node
@@ -62,6 +64,8 @@ func (r *run) checkLiveness() error {
 	injure := ph.injureAtRandom
 	if ph.oneIn(8) {
 		injure = ph.unmountAfterDeaths
+	} else if ph.oneIn(7) {
+		injure = ph.unmountBesideFullDisks
 	}
 	// Writes are required twice, because the first may succeed before the nodes have reacted to a fault.
 	err := inOrder(ph.divide, injure, ph.healMajority, ph.requireWrites, ph.pause, ph.requireWrites)
@@ -204,6 +208,26 @@ func (ph *phase) unmountAfterDeaths() error {
 		}
 	}
 	linger(ph.random)
+	return ph.unmount()
+}
+
+// unmountBesideFullDisks is like unmountAfterDeaths, but the minority still answers. Its disks are full, and it has
+// missed more of the log than it would accept along with a demotion.
+func (ph *phase) unmountBesideFullDisks() error {
+	for _, p := range ph.minority {
+		if err := ph.inflict(&ph.permanent, diskFull, p); err != nil {
+			return err
+		}
+	}
+	time.Sleep(longestStage) // The nodes measure their disks, and a full leader hands over.
+	if err := writeRefused(ph.majority[0], 2*consensus.MaxOpeningBytes, recoveryTimeout); err != nil {
+		return err
+	}
+	return ph.unmount()
+}
+
+// unmount restarts a node of the majority without its volume.
+func (ph *phase) unmount() error {
 	p := ph.takeSound()
 	if p == nil {
 		return nil

@@ -15,6 +15,7 @@
 //	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
 //	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
 //	rush.go                           bursts of expensive requests whose callers give up
+//	export.go                         slow readers of row streams, also on a tight disk
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
 //	liveness.go, majority.go          the phase that heals only a bare majority, and requires writes from it
 //	lasting.go                        the faults of that phase

@@ -23,6 +23,7 @@ type plan struct {
 	Progress time.Duration // how soon writes must resume after a fault
 	Majority time.Duration // how soon a bare majority must write, beyond the time to catch up
 	Liveness bool          // whether the run has liveness phases
+	Exports  bool          // whether a client reads row streams slowly
 	Nodes    int
 	Clients  int
 	Faults   []fault
@@ -168,6 +169,10 @@ func (r *run) startClients(ctx context.Context, working *sync.WaitGroup) error {
 	}
 	churner := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
 	working.Go(func() { r.fail(churner.churnTables(ctx)) })
+	if r.Exports {
+		random := rand.New(rand.NewPCG(r.Seed, uint64(r.nextID())))
+		working.Go(func() { r.fail(r.cluster.exportSteadily(ctx, random)) })
+	}
 	return nil
 }
 

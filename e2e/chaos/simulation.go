@@ -30,7 +30,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	}, violated)
 	p := plan{
 		Seed: seed, Duration: seedDuration, Progress: 30 * time.Second, Majority: majorityTimeout, Platform: s,
-		Clients: choose(r, 2, 4, 6), Overlap: choose(r, 2, 3, 4),
+		Clients: choose(r, 2, 4, 6), Overlap: choose(r, 2, 3, 4), Exports: true,
 		Tuning: tuning{
 			Heartbeat:        choose(r, 300*ms, 500*ms, time.Second, 2*time.Second),
 			SnapshotInterval: choose(r, 200*ms, time.Second, 5*time.Second),

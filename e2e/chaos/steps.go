@@ -132,6 +132,7 @@ func (s *simulator) faults() []fault {
 		{name: "io-error", inject: s.failStep},
 		{name: "tight", inject: s.tightenDisks},
 		{name: "low-install", inject: installOnLowDisk},
+		{name: "export", exclusive: true, alone: true, inject: exportOnTightDisk},
 		{name: "no-links", benign: true, inject: s.failLinks},
 		{name: "no-files", benign: true, inject: s.exhaustFiles},
 		{name: "slow-step", benign: true, inject: s.slowStep},

@@ -19,6 +19,15 @@ var shortageMutations = []mutation{
 		by:     test("e2e", "TestLowDisk"), says: "delete through",
 	},
 	{
+		name:   "no-eviction",
+		breaks: "a slow reader gives way before its WAL takes the reserve of the disk",
+		file:   "fsm/sqlite/eviction.go",
+		old:    "const evictionAge = time.Second",
+		new:    "const evictionAge = time.Hour",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 22 --seeds 1 --faults export"},
+		says:   "an export to give way|a write beside an export",
+	},
+	{
 		name:   "unsynced-install",
 		breaks: "a received snapshot is durable before the data that it replaces is removed",
 		file:   "replication/storage/snapshotsink.go",

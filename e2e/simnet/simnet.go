@@ -1,7 +1,8 @@
 // Package simnet is a TCP-like network in memory, for testing/synctest: a goroutine that waits
 // for it is durably blocked, so simulated time advances.
 //
-// Data arrives at once and in order, and a write never blocks. Latency and partitions are left
+// Data arrives at once and in order, and a write blocks only if the receiver has called SetReadBuffer.
+// Latency and partitions are left
 // to a proxy.
 package simnet
 
@@ -192,8 +193,10 @@ type conn struct {
 	peer     *conn
 	changed  sync.Cond
 	received bytes.Buffer
-	deadline time.Time // the read deadline
+	window   int // the size of received at which the peer's writes block, or 0 for no limit
 	closed   bool
+
+	readDeadline, writeDeadline time.Time
 }
 
 // Read implements net.Conn.
@@ -204,22 +207,27 @@ func (c *conn) Read(b []byte) (int, error) {
 		switch {
 		case c.closed:
 			return 0, &net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed}
-		case !c.deadline.IsZero() && !time.Now().Before(c.deadline):
+		case passed(c.readDeadline):
 			return 0, &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded}
 		case c.host.paused || c.peer.host.paused:
 		case c.received.Len() > 0:
+			if c.window > 0 {
+				c.peer.changed.Broadcast()
+			}
 			return c.received.Read(b)
 		case c.peer.closed:
 			return 0, io.EOF
 		}
-		c.wait()
+		c.wait(c.readDeadline)
 	}
 }
 
+func passed(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
+
 // wait blocks until something changes, or until the deadline.
-func (c *conn) wait() {
-	if !c.deadline.IsZero() {
-		defer time.AfterFunc(time.Until(c.deadline), c.changed.Broadcast).Stop()
+func (c *conn) wait(deadline time.Time) {
+	if !deadline.IsZero() {
+		defer time.AfterFunc(time.Until(deadline), c.changed.Broadcast).Stop()
 	}
 	c.changed.Wait()
 }
@@ -228,6 +236,12 @@ func (c *conn) wait() {
 func (c *conn) Write(b []byte) (int, error) {
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
+	for to := c.peer; to.window > 0 && to.received.Len() >= to.window && !c.closed && !to.closed; {
+		if passed(c.writeDeadline) {
+			return 0, &net.OpError{Op: "write", Net: "tcp", Err: os.ErrDeadlineExceeded}
+		}
+		c.wait(c.writeDeadline)
+	}
 	switch {
 	case c.closed:
 		return 0, &net.OpError{Op: "write", Net: "tcp", Err: net.ErrClosed}
@@ -264,16 +278,24 @@ func (c *conn) LocalAddr() net.Addr { return c.addr }
 func (c *conn) RemoteAddr() net.Addr { return c.addr }
 
 // SetDeadline implements net.Conn.
-func (c *conn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
+func (c *conn) SetDeadline(t time.Time) error {
+	return c.set(func() { c.readDeadline, c.writeDeadline = t, t })
+}
 
 // SetReadDeadline implements net.Conn.
-func (c *conn) SetReadDeadline(t time.Time) error {
+func (c *conn) SetReadDeadline(t time.Time) error { return c.set(func() { c.readDeadline = t }) }
+
+// SetWriteDeadline implements net.Conn. The deadline applies only to writes that block.
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.set(func() { c.writeDeadline = t }) }
+
+// SetReadBuffer makes the peer's writes block while at least the given number of bytes is unread.
+func (c *conn) SetReadBuffer(bytes int) error { return c.set(func() { c.window = bytes }) }
+
+// set changes an option, and lets the blocked calls on c notice.
+func (c *conn) set(change func()) error {
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
-	c.deadline = t
+	change()
 	c.changed.Broadcast()
 	return nil
 }
-
-// SetWriteDeadline implements net.Conn. It has no effect, because writes do not block.
-func (c *conn) SetWriteDeadline(time.Time) error { return nil }

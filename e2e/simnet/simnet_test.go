@@ -72,3 +72,19 @@ func TestPauseAndDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestFullReadBuffer(t *testing.T) {
+	connected(t, func(t *testing.T, _, _ *Host, near, far net.Conn) {
+		near.(*conn).SetReadBuffer(1)
+		io.WriteString(far, "a")
+		began := time.Now()
+		far.SetWriteDeadline(began.Add(time.Hour))
+		time.AfterFunc(time.Minute, func() { near.Read(make([]byte, 1)) })
+		if _, err := io.WriteString(far, "b"); err != nil || time.Since(began) != time.Minute {
+			t.Errorf("after %s: %v", time.Since(began), err)
+		}
+		if _, err := io.WriteString(far, "c"); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) != time.Hour {
+			t.Errorf("after %s: %v", time.Since(began), err)
+		}
+	})
+}
