@@ -333,8 +333,7 @@ export const spanish = {
   'Run this command in the folder of the file:': 'Ejecute este comando en la carpeta del archivo:',
   'It reads the key or token from RUSTKISS_API_KEY.': 'Lee la clave de API o el token de RUSTKISS_API_KEY.',
   'For a CSV file from PostgreSQL, add --dialect postgres.': 'Para un archivo CSV de PostgreSQL, añada --dialect postgres.',
-  'For a file that MySQL wrote with INTO OUTFILE, add --dialect mysql.':
-    'Para un archivo que MySQL escribió con INTO OUTFILE, añada --dialect mysql.',
+  'For a file that MySQL wrote with INTO OUTFILE, add --dialect mysql.': 'Para un archivo que MySQL escribió con INTO OUTFILE, añada --dialect mysql.',
   'Refresh': 'Actualizar',
   'Turned off on this node': 'Desactivado en este nodo',
   'Table': 'Tabla',
