@@ -141,8 +141,7 @@ func (b *budget) isLate() bool {
 	if now.After(b.deadline) && !b.deadline.Equal(b.end) {
 		if !b.pinned {
 			runtime.LockOSThread()
-			spent := unpinnedTime + now.Sub(b.deadline)
-			b.pinned, b.threadEnd = true, threadTime()+QueryTime-spent
+			b.pinned, b.threadEnd = true, threadTime()+QueryTime-unpinnedTime
 		}
 		b.setDeadline(now.Add(b.threadEnd - threadTime()))
 	}

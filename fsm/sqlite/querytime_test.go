@@ -31,13 +31,13 @@ func TestOnlyWorkUsesUpTheQueryTime(t *testing.T) {
 		left := queryBudget(t.Context())
 		defer left.unpin()
 		for row := range 2 {
-			time.Sleep(QueryTime - 20*time.Millisecond)
 			for range 3 {
+				time.Sleep(time.Minute)
 				if left.isLate() {
 					t.Fatalf("row %d is late although the query has only waited", row)
 				}
-				time.Sleep(time.Minute)
 			}
+			left.threadEnd -= QueryTime - unpinnedTime - 20*time.Millisecond // Skip most of the work.
 			for checks := 0; !left.isLate(); checks++ {
 				if checks == 1_000_000 {
 					t.Fatalf("the work for row %d does not use up its time", row)
