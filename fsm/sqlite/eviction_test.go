@@ -87,6 +87,40 @@ func (r *replica) pauseUntilResumed(query string) (_ pausedStream, resume func()
 	return r.pause(query, func(context.Context, *sqlite.Reader) error { return pauseWithinTimeout(paused, nil) }), resume
 }
 
+func TestStreamGivesWayToWaitingApply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, setFree := newReplicaOnDisk(t, true)
+		r.must(sql("UPDATE t SET a = randomblob(3000) WHERE rowid = 1"))
+		stream, resume := r.pauseUntilResumed(manyRows)
+		setFree(64 << 10)
+		time.AfterFunc(time.Minute, func() { setFree(space.Reserve) })
+		if err := r.AwaitVolume(record.Schedule{{Verdict: record.VerdictKept}}); err != nil {
+			t.Fatal(err)
+		}
+		resume()
+		stream.want(t, "disk space")
+	})
+}
+
+// TestStreamSurvivesSmallVolume uses a volume so small that the store always tries to keep its WAL short.
+func TestStreamSurvivesSmallVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		volume := func() space.Volume { return space.Volume{Total: 32 << 20, Free: 19 << 20} }
+		r := newLingerReplica(t, sqlite.Config{CopyDir: t.TempDir(), Volume: volume})
+		stream, resume := r.pauseUntilResumed(manyRows)
+		r.must(sql(fillTable))
+		if err := r.RunChore(); err != nil {
+			t.Fatal(err)
+		}
+		stream.want(t, "")
+		stream.want(t, "")
+		resume()
+		if err := <-stream; err != nil {
+			t.Errorf("the stream has ended with %v", err)
+		}
+	})
+}
+
 func TestStreamGivesUpDroppedDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newReplicaOnDisk(t, false)

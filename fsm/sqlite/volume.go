@@ -26,7 +26,7 @@ const (
 )
 
 // relieveVolume empties a long WAL on a tight volume, if the checkpoint fits once the unused end of the WAL is gone.
-// The writer must be free. An error is fatal.
+// No write lacks room yet, so it does not ask readers to give way. The writer must be free. An error is fatal.
 func (s *Store) relieveVolume() error {
 	if s.w == nil || !s.Usage.VolumeIsTight(0) {
 		return nil
@@ -34,7 +34,9 @@ func (s *Store) relieveVolume() error {
 	if v := s.Usage.MeasureVolume(); s.Usage.WALBytes() <= v.Reserve()/2 || v.Available()+s.Usage.WALBytes()-s.w.walBytes() < 0 {
 		return nil
 	}
-	return s.fatal(s.WAL.empty(s.w))
+	s.WAL.mu.Lock()
+	defer s.WAL.mu.Unlock()
+	return s.fatal(s.WAL.truncate(s.w))
 }
 
 // AwaitVolume is called before an entry with the given schedule. If the leader had room for quick requests and this
