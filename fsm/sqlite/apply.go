@@ -129,10 +129,7 @@ func (s *Store) Flush() error {
 	case e.records == 0:
 		return nil
 	case e.at.entry > s.replayUntil:
-		if err := s.w.replayLog.saveResults(e.at, e.results, s.replayFloor()); err != nil {
-			return s.fatal(err)
-		}
-		return s.spillToVolume()
+		return s.fatal(s.w.replayLog.saveResults(e.at, e.results, s.replayFloor()))
 	case e.saved.chain != e.at.chain || e.saved.reader.Len() > 0:
 		return s.fatal(errDiverged)
 	}

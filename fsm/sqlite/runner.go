@@ -57,9 +57,6 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 
 // run runs a record on the writer.
 func (r *Runner) run(x *record.SQLExec, rules rules, now int64, seed uint64) (execResult, *fault.Error, error) {
-	if r.approved {
-		defer r.s.w.writePatiently(r.s.waiting)()
-	}
 	all, f, err := r.s.w.exec(operation{
 		x: x, rules: rules, now: now, seed: seed,
 		shared: r.shared, quota: r.quota, counters: r.counters, approved: r.approved,

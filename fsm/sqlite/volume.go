@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 // accounts for each write:
 //
 //   - The leader runs every request in a Lane, whose diskGuard refuses what does not fit.
-//   - Apply waits for room for what another node has accepted.
+//   - Before an entry, apply waits for room for what another node has accepted.
 //   - The WAL is kept short.
 
 const (
@@ -31,7 +30,8 @@ func (s *Store) relieveVolume() error {
 	if s.w == nil || !s.Usage.VolumeIsTight(0) {
 		return nil
 	}
-	if v := s.Usage.MeasureVolume(); s.Usage.WALBytes() <= v.Reserve()/2 || v.Available()+s.Usage.WALBytes()-s.w.walBytes() < 0 {
+	v, wal := s.Usage.MeasureVolume(), s.Usage.WALBytes()
+	if wal <= v.Reserve()/2 || v.Available()+wal-s.w.walBytes() < 0 {
 		return nil
 	}
 	s.WAL.mu.Lock()
@@ -64,28 +64,6 @@ func (s *Store) AwaitVolume(schedule record.Schedule) error {
 		}
 	}
 	return nil
-}
-
-// spillToVolume writes the pages of the current entry to the WAL if the volume is tight. Unlike the commit, which
-// excludes readers, it can wait for room. An error is fatal.
-func (s *Store) spillToVolume() error {
-	if !s.Usage.VolumeIsTight(s.w.growth.pages()) {
-		return nil
-	}
-	defer s.w.writePatiently(s.waiting)()
-	return s.fatal(s.w.spill())
-}
-
-// writePatiently makes each write of the writer wait for room on the volume, until end is called or ctx ends.
-func (w *writer) writePatiently(ctx context.Context) (end func()) {
-	host := w.c.host
-	host.BeforeWrite = func(int) {
-		for w.usage.ProbeVolume().Free < 2*volumeStep && task.Sleep(ctx, volumePoll) {
-			w.usage.AwaitsVolume.Store(true)
-		}
-		w.usage.AwaitsVolume.Store(false)
-	}
-	return func() { host.BeforeWrite = nil }
 }
 
 // vacuumPages returns how many pages one step of a vacuum may remove. Each can add four pages to the WAL, and a step
