@@ -36,7 +36,7 @@ type conn struct {
 	// file is really damaged.
 	suspect bool
 
-	// schemaChanges is the value that readers.schemaChanges had when this read connection last loaded the
+	// schemaChanges is the value that Queries.schemaChanges had when this read connection last loaded the
 	// schema.
 	schemaChanges uint64
 }

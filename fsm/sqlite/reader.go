@@ -76,14 +76,14 @@ type Reader struct {
 	use        *lull.Use
 	generation int
 	internal   bool  // true if the reader does not count as a running query
-	lent       int64 // the size of this reader's page cache, included in readers.lent
+	lent       int64 // the size of this reader's page cache, included in Queries.lent
 	// borrowed is true if c is the writing connection, which a query uses to see the uncommitted changes of
 	// its transaction.
 	borrowed bool
 	hold     *sqlite3.Stmt // a started query, which keeps the read transaction open
-	// schemaChanges is the value of readers.schemaChanges when the read transaction began.
+	// schemaChanges is the value of Queries.schemaChanges when the read transaction began.
 	schemaChanges uint64
-	// version is the version of readers.journal at the same moment.
+	// version is the version of Queries.journal at the same moment.
 	version watch.Version
 	// schemaDue is true from Begin until loadSchema has succeeded.
 	schemaDue bool
@@ -91,7 +91,7 @@ type Reader struct {
 	// busy is held while a statement runs, except while a stream passes a row to its Sink.
 	busy sync.Mutex
 
-	hasPlace     atomic.Bool  // true while the reader counts in readers.streams
+	hasPlace     atomic.Bool  // true while the reader counts in Queries.streams
 	scratchBytes atomic.Int64 // the size of a stream's temporary files, as of its latest row
 }
 

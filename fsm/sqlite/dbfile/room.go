@@ -127,7 +127,7 @@ func (u *Usage) ReaderFillsDisk(outdated, demanded bool) bool {
 	return u.AwaitsVolume.Load() || held > min(minorBytes, v.Reserve()/8) && (demanded || crowds(v, held))
 }
 
-// ScratchFillsDisk reports whether writes are about to be refused only because a query has temporary files of the given size.
+// ScratchFillsDisk reports whether writes are about to be refused only because of a query's temporary files.
 func (u *Usage) ScratchFillsDisk(held int64) bool { return u.scratchFills(u.measureDisk(), held) }
 
 func (u *Usage) scratchFills(v space.Volume, held int64) bool {
@@ -140,7 +140,8 @@ func (u *Usage) CheckScratch(held, more int64) error {
 	if v := u.MeasureVolume(); u.scratchFills(v, held) || u.ProbeVolume().Check(more, true) != nil {
 		return fault.New(fault.InsufficientStorage,
 			"the disk of the SQL database has %d MiB free and keeps %d MiB for writes, which leaves no room for the "+
-				"query's temporary files: add an index that avoids the sort, or use a larger disk", v.Free>>20, v.Reserve()>>20)
+				"query's temporary files: add an index that avoids the sort, or use a larger disk",
+			v.Free>>20, v.Reserve()>>20)
 	}
 	return nil
 }
