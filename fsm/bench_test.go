@@ -41,7 +41,7 @@ func (l *loader) entry(keys func(i int) int) []byte {
 		p := record.StatePut{Key: fmt.Appendf(nil, "session:%08d", keys(i)), Value: l.value}
 		records[i] = p.Append(nil)
 	}
-	return record.AppendEntry(nil, storeTime, records)
+	return (&record.Entry{Time: storeTime, Records: records}).Append(nil)
 }
 
 func (l *loader) apply(b testing.TB, f *fsm.FSM, e []byte) {

@@ -63,7 +63,7 @@ func entry(ms int64, records ...interface{ Append([]byte) []byte }) []byte {
 	for i, r := range records {
 		encoded[i] = r.Append(nil)
 	}
-	return record.AppendEntry(nil, ms, encoded)
+	return (&record.Entry{Time: ms, Records: encoded}).Append(nil)
 }
 
 func put(key, value string) *record.StatePut {
@@ -215,7 +215,7 @@ func TestStoreTimeNeverGoesBack(t *testing.T) {
 			t.Errorf("store time %d", v.Time)
 		}
 	})
-	apply(t, f, 3, record.AppendEntry(nil, storeTime+1000, nil))
+	apply(t, f, 3, (&record.Entry{Time: storeTime + 1000, Records: nil}).Append(nil))
 	f.View(func(v *fsm.View) {
 		if v.Time != storeTime+1000 || v.Offset != 2 {
 			t.Errorf("after an empty entry: %+v", v)
@@ -230,11 +230,11 @@ func TestApplyFatal(t *testing.T) {
 	for name, bad := range map[string][]byte{
 		"no entry":           {},
 		"cut":                entry(storeTime, put("a", "2"))[:9],
-		"unknown kind":       record.AppendEntry(nil, storeTime, [][]byte{put("a", "2").Append(nil), {200, 1, 2}}),
-		"empty record":       record.AppendEntry(nil, storeTime, [][]byte{{}}),
-		"unknown put flag":   record.AppendEntry(nil, storeTime, [][]byte{{1, 128, 1, 'a', 1, '1'}}),
+		"unknown kind":       (&record.Entry{Time: storeTime, Records: [][]byte{put("a", "2").Append(nil), {200, 1, 2}}}).Append(nil),
+		"empty record":       (&record.Entry{Time: storeTime, Records: [][]byte{{}}}).Append(nil),
+		"unknown put flag":   (&record.Entry{Time: storeTime, Records: [][]byte{{1, 128, 1, 'a', 1, '1'}}}).Append(nil),
 		"another version":    {9, 0, 0},
-		"checksum with more": record.AppendEntry(nil, storeTime, [][]byte{{5, 0}}),
+		"checksum with more": (&record.Entry{Time: storeTime, Records: [][]byte{{5, 0}}}).Append(nil),
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := opened(t, inMemory())

@@ -27,11 +27,6 @@ type Entry struct {
 	Records  [][]byte
 }
 
-// AppendEntry appends an encoded entry without a lag to dst.
-func AppendEntry(dst []byte, timeMS int64, records [][]byte) []byte {
-	return (&Entry{Time: timeMS, Records: records}).Append(dst)
-}
-
 // Append appends the encoded entry to dst.
 func (e *Entry) Append(dst []byte) []byte {
 	switch {

@@ -44,7 +44,7 @@ func (f *filler) write(count int, numbered func(i int) record.Record) {
 			continue
 		}
 		f.index++
-		results, err := f.store.Apply(f.index, 1, record.AppendEntry(nil, 1767225600000, records))
+		results, err := f.store.Apply(f.index, 1, (&record.Entry{Time: 1767225600000, Records: records}).Append(nil))
 		if err != nil {
 			f.Fatal(err)
 		}
