@@ -164,8 +164,8 @@ func TestDraftsFollowTheLog(t *testing.T) {
 
 // TestDraftWindow checks the length of the draft window. This is the period after a logged step of a
 // transaction in which further steps may run without being logged. The window must be longer than distant
-// nodes need to replicate an SQLBegin. A shorter window applies while the leader might be running version
-// 0.4. The leader must extend the transaction's idle timeout by exactly the length of the window.
+// nodes need to replicate an SQLBegin. The leader must extend the transaction's idle timeout by exactly the
+// length of the window.
 func TestDraftWindow(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -174,8 +174,8 @@ func TestDraftWindow(t *testing.T) {
 	}{
 		{record.FormatVersioned, 5000, 625},
 		{record.FormatVersioned, 60_000, 1000},
-		{record.FormatDrafts, 5000, 100},
-		{record.FormatDrafts, 800, 50},
+		{record.FormatDrafts, 5000, 625},
+		{record.FormatDrafts, 800, 100},
 	} {
 		l := newSQLLogOf(t, c.format, onDisk(t.TempDir()))
 		id := l.do(&record.SQLBegin{TimeoutMS: c.timeout}).done().Transaction
