@@ -64,8 +64,8 @@ var floorPlan = map[string][]string{
 	"e2e/chaos": {
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet",
 		"fsm", "fsm/event", "internal/ports", "internal/space", "internal/task", "internal/testenv", "node", "node/archive",
-		"node/integrity", "node/offline", "replication/failpoint", "replication/identity", "replication/peer",
-		"replication/replay",
+		"node/integrity", "node/offline", "replication/consensus", "replication/failpoint", "replication/identity",
+		"replication/peer", "replication/replay",
 	},
 	"e2e/check":          {},
 	"e2e/clients":        {},
