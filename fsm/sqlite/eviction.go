@@ -20,7 +20,7 @@ var errEvicted = fault.New(fault.Overloaded,
 		"read the rows in smaller parts or faster, or use a larger disk")
 
 // watchSpace locks r.busy, and evicts the query that has the given budget if that becomes necessary before stop is called.
-// A query that is in the engine is interrupted. A stream that waits for its client loses its connection instead.
+// A query that is in the engine is interrupted. A stream that waits for its client loses its SQLite connection.
 func (r *Reader) watchSpace(left *budget) (stop func()) {
 	q := r.readers
 	mark := spaceMark{generation: r.generation, walPages: q.usage.WALPages(), demands: q.demands.Load()}
