@@ -15,14 +15,14 @@ const (
 	// maxTurns is the number of turns in which even the longest document is embedded. Each turn splits the document
 	// again, so turns of a fixed size would take quadratic time.
 	maxTurns = 16
-	// handoverAfter is how long a node keeps the lease although it cannot reach its provider. Another node may have a
-	// provider of its own.
+	// handoverAfter is how long a node keeps the lease although its provider does not work. Another node may have a
+	// provider or a key of its own.
 	handoverAfter = 30 * time.Second
 )
 
 // drain embeds the missing passages of the queued documents.
 func (b *builder) drain(ctx context.Context) error {
-	for reached := time.Now(); b.embedder.rest(ctx); {
+	for busySince := time.Now(); b.embedder.rest(ctx); {
 		b.mu.Lock()
 		tickets, position := b.queue.first(b.embedder.size.limit), b.position
 		b.mu.Unlock()
@@ -31,20 +31,29 @@ func (b *builder) drain(ctx context.Context) error {
 			case <-b.queued:
 			case <-ctx.Done():
 			}
-			reached = time.Now()
+			busySince = time.Now()
 			continue
 		}
 		outage, err := b.takeTurns(ctx, tickets, position)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case outage == nil || outage.cause != unreachable:
-			reached = time.Now()
-		case time.Since(reached) > handoverAfter:
+		}
+		if outage != nil && time.Since(busySince) > handoverAfter && b.providerIsDown(ctx) {
 			b.lease.end(outage)
 		}
 	}
 	return ctx.Err()
+}
+
+// providerIsDown reports whether the provider has worked for no request of this node within handoverAfter, and does
+// not work for the probe either. A single text or collection that the provider refuses thus causes no handover while
+// other work advances.
+func (b *builder) providerIsDown(ctx context.Context) bool {
+	if b.provider.workedWithin(handoverAfter) {
+		return false
+	}
+	_, err := b.embedder.request(ctx, probeText)
+	return !provesWorking(err) && ctx.Err() == nil
 }
 
 // takeTurns embeds and stores about one batch of passages from the first of the given documents, and moves those that

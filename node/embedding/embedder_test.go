@@ -28,8 +28,8 @@ const (
 	poison     = " with poison, which also makes it longer than the probe"
 )
 
-// simulatedEmbedder returns an embedder whose provider is handler. It works inside a synctest bubble.
-func simulatedEmbedder(t *testing.T, handler http.Handler) *embedder {
+// simulatedProvider serves handler inside a synctest bubble, and returns the configuration that leads to it.
+func simulatedProvider(t *testing.T, handler http.Handler) Config {
 	host := new(simnet.Network).NewHost()
 	listener, err := host.Listen("tcp", "127.0.0.1:80")
 	if err != nil {
@@ -37,8 +37,13 @@ func simulatedEmbedder(t *testing.T, handler http.Handler) *embedder {
 	}
 	go http.Serve(listener, handler)
 	t.Cleanup(host.Kill)
+	return Config{URL: "http://127.0.0.1/v1/", Dial: host.Dial, MaxDim: dimensions}
+}
+
+// simulatedEmbedder returns an embedder whose provider is handler. It works inside a synctest bubble.
+func simulatedEmbedder(t *testing.T, handler http.Handler) *embedder {
 	return &embedder{
-		provider: newProvider(Config{URL: "http://127.0.0.1/v1/", Dial: host.Dial}),
+		provider: newProvider(simulatedProvider(t, handler)),
 		index: &index{
 			Setting: Setting{Model: "m", PassagePrefix: "passage: ", QuestionPrefix: "query: "},
 			probe:   embeddingtest.Vector("m", probeText, dimensions),

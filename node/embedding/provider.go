@@ -66,6 +66,10 @@ func (e *providerError) Error() string { return e.message }
 // blamesTexts reports whether a request with other texts might have succeeded.
 func (e *providerError) blamesTexts() bool { return e.cause >= rejected }
 
+// provesWorking reports whether the outcome of a request shows that the provider works. A provider that asks for
+// patience does work, and would ask the same of another node.
+func provesWorking(err *providerError) bool { return err == nil || err.cause == throttled }
+
 func failed(c cause, format string, args ...any) *providerError {
 	return &providerError{cause: c, message: fmt.Sprintf(format, args...)}
 }
@@ -79,6 +83,7 @@ type provider struct {
 	// transport is used without an http.Client, and therefore follows no redirects.
 	transport          *http.Transport
 	requests, failures atomic.Uint64
+	lastWorked         atomic.Pointer[time.Time] // nil until a request has shown that the provider works
 }
 
 func newProvider(cfg Config) *provider {
@@ -106,7 +111,16 @@ func (p *provider) embed(ctx context.Context, x *index, texts ...string) ([][]fl
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		p.failures.Add(1)
 	}
+	if provesWorking(err) {
+		p.lastWorked.Store(new(time.Now()))
+	}
 	return vectors, err
+}
+
+// workedWithin reports whether a request that has ended at most d ago has shown that the provider works.
+func (p *provider) workedWithin(d time.Duration) bool {
+	last := p.lastWorked.Load()
+	return last != nil && time.Since(*last) <= d
 }
 
 func (p *provider) exchange(ctx context.Context, x *index, texts []string) ([][]float32, *providerError) {
