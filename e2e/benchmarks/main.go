@@ -7,10 +7,11 @@
 // The raw results go to standard error, where benchstat can read them. The comparisons need
 // the Debian packages that the page names.
 //
-//	plan.go     the programs, and the commands behind each table
-//	results.go  parsing of results; medians
-//	tables.go   rendering of tables.tmpl, and its place in the page
-//	machine.go  the description of the machine and the commit; whether it is idle
+//	plan.go      the programs to build, and the commands behind each table
+//	programs.go  the command lines of these programs
+//	results.go   parsing of results; medians
+//	tables.go    rendering of tables.tmpl, and its place in the page
+//	machine.go   the description of the machine and the commit; whether it is idle
 package main
 
 import (
