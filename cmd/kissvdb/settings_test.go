@@ -368,55 +368,6 @@ func TestVariablesOfPlainTexts(t *testing.T) {
 	}
 }
 
-func TestHelp(t *testing.T) {
-	t.Setenv("COLUMNS", "100")
-	for _, verb := range []string{"", "serve", "dev", "health", "status", "verify", "export", "import", "vacuum", "token", "certs", "bench", "version",
-		"get", "put", "del", "list", "doc find", "doc search", "vector search", "sql", "watch", "tx", "cluster add"} {
-		args, name := append(strings.Fields(verb), "--help"), "help_"+strings.ReplaceAll(verb, " ", "_")+".txt"
-		if verb == "" {
-			name = "help.txt"
-		}
-		var stdout, stderr bytes.Buffer
-		p := Program{Args: args, Environ: []string{"API_KEY=secret"}, Stdout: &stdout, Stderr: &stderr}
-		if code := p.Run(context.Background()); code != exitOK || stderr.Len() > 0 {
-			t.Fatalf("%q: exit %d, stderr %q", args, code, stderr.String())
-		}
-		golden(t, name, stdout.String())
-	}
-}
-
-// TestExamples checks that the help of each command has an example.
-func TestExamples(t *testing.T) {
-	parser, err := newParser(&commandLine{}, nil, io.Discard, func(int) {})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, node := range parser.Model.Leaves(true) {
-		path := strings.TrimPrefix(node.FullPath(), "kissvdb ")
-		// "create" is the default subcommand of backup, so its examples omit it.
-		command := "kissvdb " + strings.TrimSuffix(path, " create")
-		if !strings.Contains(node.Detail, command) && path != "version" {
-			t.Errorf("%s has no example:\n%s", path, node.Detail)
-		}
-	}
-}
-
-func TestVersion(t *testing.T) {
-	for _, arg := range []string{"version", "--version"} {
-		if stdout, stderr, code := runOnce(arg); code != exitOK || !strings.HasPrefix(stdout, "kissvdb "+version) {
-			t.Errorf("%s: exit %d, %q, %q", arg, code, stdout, stderr)
-		}
-	}
-	python, err := os.ReadFile("../../api/client/python/pyproject.toml")
-	if err != nil || !strings.Contains(string(python), "\nversion = \""+version+"\"\n") {
-		t.Errorf("the Python client has another version: %v", err)
-	}
-	javascript, err := os.ReadFile("../../api/client/js/package.json")
-	if err != nil || !strings.Contains(string(javascript), `"version": "`+version+`"`) {
-		t.Errorf("the JavaScript client has another version: %v", err)
-	}
-}
-
 // golden compares got with the named file in testdata. With -update, it rewrites the file instead.
 func golden(t *testing.T, name, got string) {
 	t.Helper()

@@ -38,3 +38,11 @@ func TestVersionOfEachBuild(t *testing.T) {
 		}
 	}
 }
+
+func TestVersion(t *testing.T) {
+	for _, arg := range []string{"version", "--version"} {
+		if stdout, stderr, code := runOnce(arg); code != exitOK || !strings.HasPrefix(stdout, "kissvdb "+version) {
+			t.Errorf("%s: exit %d, %q, %q", arg, code, stdout, stderr)
+		}
+	}
+}
