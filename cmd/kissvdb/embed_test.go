@@ -58,7 +58,8 @@ func TestChangesLeaveOutBookkeeping(t *testing.T) {
 	t.Parallel()
 	backups := t.TempDir()
 	_, port := serveOnFreePort(t, "--logs", "error", "--data-dir", t.TempDir(), "--backup-to", backups)
-	for _, key := range []string{"_kissvdb.own", "mine"} {
+	const lease = "_kissvdb.embed.lease"
+	for _, key := range []string{lease, "_kissvdb.mine"} {
 		(&call{args: []string{"put", key, "1"}, stdout: key + ": revision 1\n"}).check(t, port)
 	}
 	testenv.Until(t, func() bool {
@@ -66,7 +67,7 @@ func TestChangesLeaveOutBookkeeping(t *testing.T) {
 		return strings.Contains(stdout, "mine")
 	})
 	for _, command := range [][]string{{"watch", "--port", port}, {"backup", "log", backups}} {
-		for args, want := range map[string]string{"--limit 1": "mine", "_kissvdb. --limit 1": "_kissvdb.own"} {
+		for args, want := range map[string]string{"--limit 1": "mine", "_kissvdb. --limit 1": lease} {
 			if stdout, stderr, _ := runOnce(append(command, strings.Fields(args)...)...); !strings.Contains(stdout, want) {
 				t.Errorf("%s %s: %s%s", command, args, stdout, stderr)
 			}

@@ -93,7 +93,7 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 // IsBookkeeping reports whether key is one of the nodes' own keys, and the user has not selected it by a prefix. Lists of
 // changes leave them out, because the lease of the embedding alone would add a line every few seconds.
 func IsBookkeeping(key, prefix string) bool {
-	return strings.HasPrefix(key, access.ReservedPrefix) && prefix == ""
+	return prefix == "" && access.IsBookkeeping(key)
 }
 
 // start returns the offset after which the stream begins.

@@ -3,7 +3,6 @@ package mcp
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -47,7 +46,7 @@ func (s *Server) vectorCollections(ctx context.Context) (any, error) {
 	all, err := s.Client.Collections(ctx)
 	listed := []result{}
 	for _, c := range all {
-		if !strings.HasPrefix(c.Name, access.ReservedPrefix) {
+		if !access.IsBookkeeping(c.Name) {
 			listed = append(listed, result{"collection": c.Name, "count": c.Count})
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
@@ -51,7 +50,7 @@ func (s *Server) find(ctx context.Context, a *arguments) (result, error) {
 func (s *Server) keys(ctx context.Context, prefix string) iter.Seq2[client.Item, error] {
 	return func(yield func(client.Item, error) bool) {
 		for item, err := range s.Client.List(ctx, prefix) {
-			if !strings.HasPrefix(item.Key, access.ReservedPrefix) && !yield(item, err) {
+			if !access.IsBookkeeping(item.Key) && !yield(item, err) {
 				return
 			}
 		}

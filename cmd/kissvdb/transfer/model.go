@@ -70,7 +70,7 @@ var errExpired = errors.New("expired")
 
 // isReserved reports whether a key or a collection belongs to the embedding of documents. Such data holds only together
 // with the rest of its cluster, so it is not copied in parts.
-func isReserved(name string) bool { return strings.HasPrefix(name, access.ReservedPrefix) }
+func isReserved(name string) bool { return access.IsBookkeeping(name) }
 
 // keys is the model of the key-value store.
 type keys struct{}

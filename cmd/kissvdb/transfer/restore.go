@@ -39,7 +39,7 @@ type Restore struct {
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
-// A Pattern selects keys, collections or tables by exact name or by name prefix. A prefix selects no reserved names.
+// A Pattern selects keys, collections or tables by exact name or by name prefix. A prefix skips the data of embeddings.
 type Pattern struct {
 	kind, name string
 	prefix     bool

@@ -249,18 +249,18 @@ func TestSkipExisting(t *testing.T) {
 }
 
 // TestCopiesSkipReservedNames checks that wildcards and exports leave out the data of embeddings, but not the names
-// that sort after it.
+// that sort after it, even if a user has given them the reserved prefix.
 func TestCopiesSkipReservedNames(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
-	for _, name := range []string{"_kissvdb.x", "mine"} {
+	for _, name := range []string{"_kissvdb.0123456789abcdef.7", "_kissvdb.x", "mine"} {
 		_, err := c.Put(t.Context(), name, 1)
 		if err := errors.Join(err, c.Vectors(name).Create(t.Context(), 1, client.Cosine)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
-		expectText(t, restore(t.Context(), Restore{}, "state vector"), "vector/mine 0+0 state/* 0+1")
+		expectText(t, restore(t.Context(), Restore{}, "state vector"), "vector/_kissvdb.x 0+0 vector/mine 0+0 state/* 0+2")
 	})
 	var exported string
 	for r, err := range (keys{}).read(t.Context(), c) {
@@ -269,5 +269,5 @@ func TestCopiesSkipReservedNames(t *testing.T) {
 		}
 		exported += string(r.take("key"))
 	}
-	expectText(t, exported, `"mine"`)
+	expectText(t, exported, `"_kissvdb.x""mine"`)
 }
