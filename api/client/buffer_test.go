@@ -83,6 +83,12 @@ func compareDecode[T any](t *testing.T, decode func(any) error, source any) {
 	}
 }
 
+func TestRowDecodeEscapesHTML(t *testing.T) {
+	text := json.RawMessage("\"</script>&\u2028\"")
+	row := Row{Columns: []string{"a<b"}, Values: []json.RawMessage{text}}
+	compareDecode[json.RawMessage](t, row.Decode, map[string]json.RawMessage{"a<b": text})
+}
+
 func TestRowsOutliveTheBuffer(t *testing.T) {
 	const line = `["a text",{"blob":"AP8="}]` + "\n"
 	c := &Cursor{lines: newLineReader(strings.NewReader(`{"columns":["t","b"]}` + "\n" + line + line))}

@@ -27,7 +27,8 @@ func decodeAsArray(values []json.RawMessage, into any) error {
 	return quickjson.Unmarshal(array.Bytes(), into)
 }
 
-// decodeAsObject unmarshals the JSON object that maps the names to the values.
+// decodeAsObject unmarshals the JSON object that maps the names to the values. Like json.Marshal, it escapes the
+// characters of HTML, because a program may put a json.RawMessage into a page.
 func decodeAsObject(names []string, values []json.RawMessage, into any) error {
 	object := newBuffer()
 	defer recycle(object)
@@ -41,7 +42,10 @@ func decodeAsObject(names []string, values []json.RawMessage, into any) error {
 		writeValue(object, values[at])
 	}
 	object.WriteByte('}')
-	return quickjson.Unmarshal(object.Bytes(), into)
+	escaped := newBuffer()
+	defer recycle(escaped)
+	json.HTMLEscape(escaped, object.Bytes())
+	return quickjson.Unmarshal(escaped.Bytes(), into)
 }
 
 // memberOrder returns the index of the last occurrence of each name, sorted by name. The order decides between names
