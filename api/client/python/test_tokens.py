@@ -126,6 +126,23 @@ class TokenTest(GatewayCase):
         fetch = Mock(side_effect=[OSError("the login service is down"), BOB])
         self.assertRaises(Unavailable, self.client(fetch).update, "late", lambda _: "Ann's text")
 
+    def test_list_waits_for_the_successor_of_its_token(self) -> None:
+        def keys(successor: str) -> List[str]:
+            self.gateway.script(401)
+            fetch = Mock(side_effect=[OLD[0], OSError("the login service is down"), successor])
+            return [item.key for item in self.client(fetch).list("listed")]
+
+        self.client(ANN).put("listed", 1)
+        self.assertEqual(keys(ANN), ["listed"])
+        self.assertRaises(AccessDenied, keys, BOB)
+
+    def test_list_does_not_finalize_a_copy_of_its_client(self) -> None:
+        finalize = Mock()
+        db = self.client(lambda: ANN)
+        db.__class__ = type("Finalized", (Client,), {"__del__": finalize})
+        list(db.list("listed"))
+        finalize.assert_not_called()
+
     def test_on_refused_must_be_a_plain_function(self) -> None:
         async def drop(token: str) -> None:
             pass

@@ -10,7 +10,6 @@ import socket
 import ssl
 import time
 from dataclasses import replace
-from itertools import count
 from typing import (
     AsyncGenerator,
     Awaitable,
@@ -174,13 +173,18 @@ class Call:
         function might return another user's token by then. For the same reason, a write fails if an
         earlier read of the same operation has waited.
         """
-        for failures in count(1):
+        self._credential = await self._credential_of(self._user)
+
+    async def _credential_of(self, user: User) -> str:
+        """Return a user's credential. Only a read retries after a network error."""
+        failures = 0
+        while True:
             try:
-                if self._user.failure and self.request.kind is not Kind.READ:
-                    raise self._user.failure
-                self._credential = self._user.credential()
-                return
+                if user.failure and self.request.kind is not Kind.READ:
+                    raise user.failure
+                return user.credential()
             except OSError as error:
+                failures += 1
                 delay = doubling(MIN_BACKOFF, MAX_BACKOFF, failures)
                 late = self.core.closed or time.monotonic() + delay >= self.deadline
                 if late or self.request.kind is not Kind.READ:
@@ -274,7 +278,14 @@ class Call:
         return self._refusals <= MAX_REPLACEMENTS
 
     async def _after_refusal(self) -> str:
-        """Report the refused credential, and return a fresh credential or an empty string."""
+        """Report the refused credential, and return a fresh credential or an empty string.
+
+        A kept token routinely expires during a long sequence of calls. A read then waits for the
+        token function, as it does for its first token.
+        """
+        if self.options.kept_user and self.request.kind is Kind.READ and self._may_renew():
+            self._user.after_refusal(self._credential, renew=False)
+            return await self._credential_of(User(self.options.api_key, None))
         return self._user.after_refusal(self._credential, self._may_renew())
 
     def _adopt(self, fresh: str) -> bool:

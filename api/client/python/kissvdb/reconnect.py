@@ -124,7 +124,7 @@ class StreamCall(Call):
         Unlike other calls, a stream that has been open outlasts a missing token, and accepts the
         token of any user.
         """
-        fresh = await self._after_refusal()
+        fresh = self._user.after_refusal(self._credential, self._may_renew())
         if not self._may_renew():
             return False
         if self._connected and not fresh:

@@ -323,7 +323,7 @@ class AsyncClient(AsyncCaller):
 
     async def list(self, prefix: str = "") -> AsyncIterator[Item]:
         """Yield the items whose keys start with `prefix`, in byte order of the keys."""
-        client = self._keep_user()
+        client = self._with(self._options.keep_user())
         after = None
         while True:
             page = await client._do(

@@ -324,7 +324,7 @@ class Client(Caller):
 
     def list(self, prefix: str = "") -> Iterator[Item]:
         """Yield the items whose keys start with `prefix`, in byte order of the keys."""
-        client = self._keep_user()
+        client = self._with(self._options.keep_user())
         after = None
         while True:
             page = client._do(
