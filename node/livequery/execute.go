@@ -72,7 +72,10 @@ func (x *execution) lookUp(ctx context.Context, i int) (err error) {
 // reuse takes the latest result of statement i on any connection, if it holds for the reader too.
 func (x *execution) reuse(i int) bool {
 	r := x.q.subscriptions[i].topic.latest.Load()
-	if r == nil || r.hasTicked() || !r.basis.HoldsFor(x.reader) || !x.q.take(i, r, &x.run) {
+	if r == nil || r == x.q.state.results[i] && x.q.state.ticks(i) {
+		return false
+	}
+	if r.hasTicked() || !r.basis.HoldsFor(x.reader) || !x.q.take(i, r, &x.run) {
 		return false
 	}
 	x.next.results[i] = r

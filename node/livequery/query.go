@@ -48,6 +48,12 @@ func (s *state) isRandom() bool {
 	return slices.ContainsFunc(s.results, func(r *result) bool { return r.basis.Random })
 }
 
+// ticks reports whether statement i, which must have run, is due because it has read the clock. All such statements are
+// due together, so that they cause one run per clockInterval, and read the same time in it.
+func (s *state) ticks(i int) bool {
+	return s.results[i].basis.ReadClock && slices.ContainsFunc(s.results, (*result).hasTicked)
+}
+
 // Run is the outcome of one run of a Query.
 type Run struct {
 	Offset uint64
@@ -152,7 +158,7 @@ func (q *Query) ExpectedCost() (cost time.Duration) {
 // isDue reports whether the client may lack the current result of statement i, as that statement is bound.
 func (q *Query) isDue(i int) bool {
 	s, r := &q.subscriptions[i], q.state.results[i]
-	return r == nil || r.key != s.key || r.hash != s.sent || r.isOutdated()
+	return r == nil || r.key != s.key || r.hash != s.sent || r.basis.Changed() || q.state.ticks(i)
 }
 
 // bind gives the call s the text that l has found.
