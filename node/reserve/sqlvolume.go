@@ -19,11 +19,12 @@ const sqlVolumeAdvice = "drop or empty SQL tables, or use a larger disk"
 // AdmitSQL returns an error if the volumes of the SQL database have no room for rec, which this node is about to
 // propose.
 func (r *Reserves) AdmitSQL(rec []byte) error {
-	if !writesSQL(rec) {
+	sql, refusal := r.cfg.Store.SQLUsage(), r.sqlRefusal.Load()
+	// Classifying rec decodes all of its parameters, so that is done only if a volume could refuse it.
+	if !sql.HasVolume() && refusal == nil || !writesSQL(rec) {
 		return nil
 	}
-	refusal := r.sqlRefusal.Load()
-	switch v := r.cfg.Store.SQLUsage().Volume(); {
+	switch v := sql.Volume(); {
 	case record.FreesSpace(rec):
 		refusal = v.Check(0, true)
 	case v.Low():
