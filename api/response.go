@@ -23,6 +23,8 @@ const minCompressed = 1 << 10
 const (
 	// maxAutoLength is the size up to which net/http sets Content-Length itself.
 	maxAutoLength = 2048
+	// maxUncorked is the size up to which a body and its usual headers fit into one write of net/http.
+	maxUncorked = 4096 - 512
 	// chunkSize is the size of the chunks in which long responses are written.
 	chunkSize = 64 << 10
 	// maxPooled is the maximum size of a buffer that is kept for the next request.
@@ -250,7 +252,9 @@ func (w *response) end(rest []byte) error {
 
 // push writes b and calls flushNow, which together take as few packets as possible.
 func (w *response) push(b []byte) error {
-	defer httpd.Cork(w.request)()
+	if len(b) > maxUncorked {
+		defer httpd.Cork(w.request)()
+	}
 	if _, err := w.Write(b); err != nil {
 		return err
 	}
