@@ -24,7 +24,7 @@ const (
 	// the pages that the statement changes. Nor do the temporary objects of a client; see maxTemporary.
 	maxScratch = 4 << 30
 	// spaceStep is the number of bytes that a query may write to temporary files between two checks of the
-	// free disk.Space.
+	// free disk space.
 	spaceStep = 16 << 20
 )
 
@@ -40,11 +40,11 @@ type scratch struct {
 	vfs.VFS
 	name      string        // the engine's name for this VFS
 	path      string        // the path of the database file; empty for an in-memory database
-	disk      *dbfile.Usage // nil disables the check for disk.Space
+	disk      *dbfile.Usage // nil disables the check for disk space
 	unlimited bool          // maxScratch does not apply
 	used      int64         // bytes in sorters and temporary tables
-	checked   int64         // the value of s.used up to which disk.Space has been checked
-	refused   error         // the error of the check for disk.Space
+	checked   int64         // the value of s.used up to which disk space has been checked
+	refused   error         // the error of the check for disk space
 
 	checkedOnVolume int64 // like checked, for Config.Volume
 }
