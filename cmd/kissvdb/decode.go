@@ -3,9 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"path"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -57,6 +59,29 @@ func newEnvironment(pairs []string) environment {
 	return env
 }
 
+// checkShared returns an error if the named variable has a value that a node cannot use, but that may be meant for
+// another program. Releases before 0.8 did not read these variables, so such a value must not prevent a start.
+func (e environment) checkShared(name string) (err error) {
+	switch text := e[name]; {
+	case text == "":
+	case name == "EMBED_URL":
+		_, err = parseProviderURL(text, nil)
+	case name == "EMBED_API_KEY":
+		_, err = parseSecret(text, nil)
+	}
+	return err
+}
+
+// warnings describes the variables that are ignored because they fail checkShared.
+func (e environment) warnings() (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(e)) {
+		if err := e.checkShared(name); err != nil {
+			warnings = append(warnings, fmt.Sprintf("%s is ignored, because it %v", name, err))
+		}
+	}
+	return warnings
+}
+
 // Validate implements kong.Resolver.
 func (environment) Validate(*kong.Application) error { return nil }
 
@@ -66,6 +91,9 @@ func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 	// are decoded by kong itself, which needs the variable's text without that wrapper.
 	_, plain := flag.Target.Interface().(string)
 	for _, name := range flag.Envs {
+		if e.checkShared(name) != nil {
+			continue
+		}
 		if text := e[name]; text != "" && plain {
 			return text, nil
 		} else if text != "" {
@@ -179,7 +207,7 @@ func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
 func parseProviderURL(text string, _ *kong.Tag) (ProviderURL, error) {
 	switch u, err := url.Parse(text); {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
-		return "", fmt.Errorf("%s is not a URL such as http://localhost:11434/v1", quoteValue(text))
+		return "", errors.New("is not a URL such as http://localhost:11434/v1") // The text may contain a password.
 	case u.User != nil:
 		return "", errors.New("must not contain a user or a password; the key belongs in EMBED_API_KEY")
 	case path.Base(u.Path) == "embeddings":

@@ -61,7 +61,7 @@ func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.
 
 // Run starts the nodes and supervises them until ctx ends. It fails if the cluster does not start.
 func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
-	if err := c.checkSignIn(p.Stderr); err != nil {
+	if err := c.checkProviders(p); err != nil {
 		return err
 	}
 	// Handle all signals that would end the process, so that no node keeps running.
@@ -138,10 +138,13 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	})
 }
 
-// checkSignIn reports a mistake in the settings of sign-in once, instead of leaving that to each node.
-func (c *devCommand) checkSignIn(warnings io.Writer) error {
+// checkProviders reports a mistake in the settings of embedding or sign-in once, instead of leaving that to each node.
+func (c *devCommand) checkProviders(p *Program) error {
+	for _, warning := range newEnvironment(p.Environ).warnings() {
+		fmt.Fprintln(p.Stderr, "warning:", warning)
+	}
 	if c.SignIn.ignored() {
-		fmt.Fprintln(warnings, "warning:", ignoredSignIn)
+		fmt.Fprintln(p.Stderr, "warning:", ignoredSignIn)
 	}
 	ofNodes := Settings{Endpoint: Endpoint{APIKey: c.APIKey}, SignIn: c.SignIn, SQLiteEnabled: true}
 	return ofNodes.checkSignIn()

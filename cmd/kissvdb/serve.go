@@ -66,6 +66,9 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	log := c.logger(base)
 	// Libraries that use the standard log package write to this logger too.
 	slog.SetDefault(log)
+	for _, warning := range newEnvironment(p.Environ).warnings() {
+		log.Warn(warning)
+	}
 	pair, err := c.apiKeyPair(log)
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ type setting struct {
 
 // Run prints each setting with its value and source.
 func (c *configCommand) Run(_ context.Context, p *Program) error {
-	for _, warning := range c.warnings() {
+	for _, warning := range slices.Concat(c.warnings(), newEnvironment(p.Environ).warnings()) {
 		fmt.Fprintf(p.Stderr, "warning: %s\n", warning)
 	}
 	out := p.printer(c.Output)
