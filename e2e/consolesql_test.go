@@ -53,6 +53,14 @@ func (p console) resultValues() {
 		p.click("Run")
 		p.expect("[...document.querySelectorAll('.result td[dir]')].map(cell => cell.textContent).join()", want)
 	}
+
+	// The CSV must hold a blob in the form that kissvdb import reads as bytes.
+	p.fill(".sql textarea", "SELECT x'00ff' AS photo")
+	p.click("Run")
+	p.wait(".result th", "photo")
+	p.eval("navigator.clipboard.writeText = async text => { window.copied = text; }")
+	p.click("Copy as CSV")
+	p.expect(`window.copied?.split('\r\n')[1]`, `"{""blob"":""AP8=""}"`)
 }
 
 // refusedToken checks that the page of a table asks for another token once the nodes refuse the token in use.

@@ -257,7 +257,7 @@ function table({ columns, rows }, outdated, signal) {
   const csv = () => [columns, ...rows].map(row => row.map((/** @type {any} */ value) => (
     value === null
       ? ''
-      : `"${(typeof value === 'string' ? quoteFormula(value) : cellText(value)).replaceAll('"', '""')}"`))
+      : `"${(typeof value === 'string' ? quoteFormula(value) : JSON.stringify(value)).replaceAll('"', '""')}"`))
     .join(',')).join('\r\n');
   return h('div', {}, outdated && h('p', { class: 'news' }, t('Later statements may have changed these rows.')),
     h('div', { class: 'table', tabindex: 0 },
