@@ -281,7 +281,7 @@ var testImports = map[string][]string{
 	"fsm/search":     {"e2e/corpus"},
 	"node":           {"internal/ports", "node/archive", "node/nodetest"},
 	"node/backup":    {"fsm/event", "fsm/plan", "internal/space", "node", "node/nodetest", "node/offline"},
-	"node/embedding": {"e2e/simnet", "node/embedding/embeddingtest", "node/nodetest"},
+	"node/embedding": {"api/access", "e2e/simnet", "node/embedding/embeddingtest", "node/nodetest"},
 	"node/offline":   {"node", "node/nodetest"},
 	"node/reserve":   {"fsm/doc", "fsm/event", "fsm/filter", "fsm/search"},
 	"replication":    {"e2e/simnet", "internal/ports", "replication/replay"},

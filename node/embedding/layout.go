@@ -28,7 +28,8 @@ import (
 //	_kissvdb.HASH.N:doc:ID       a manifest
 //	_kissvdb.HASH.N:failed:ID    a failure
 //
-// Every name is computed, so no stored value can direct a write to other data.
+// Every name is computed, so no stored value can direct a write to other data. Exports and partial restores leave out
+// the names that access.IsBookkeeping recognizes.
 const (
 	reservedPrefix = "_kissvdb."
 	controlPrefix  = reservedPrefix + "embed"
