@@ -6,10 +6,12 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // TestCallerConfirmsItsOwnRead requests a read index from a leader that cannot reach any other voter. The leader
@@ -40,6 +42,38 @@ func TestCallerConfirmsItsOwnRead(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestReadWaitsForApply reads from a follower that has a committed entry in its log, but has not applied it.
+func TestReadWaitsForApply(t *testing.T) {
+	var stalled atomic.Value // the id of the node that applies nothing
+	stall := func(cfg *Config) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			for p.Name == failpoint.BeforeApply && stalled.Load() == cfg.ID {
+				time.Sleep(time.Millisecond)
+			}
+			return nil
+		}
+	}
+	simulate(t, 3, stall, func(t *testing.T, c *testCluster) {
+		c.found()
+		reader := c.follower()
+		stalled.Store(reader.id)
+		propose(t, c.leader(), "1")
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if reader.ReadIndex(ctx) == nil {
+			t.Error("a read was confirmed before the last write was applied")
+		}
+		stalled.Store("")
+		if err := reader.ReadIndex(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Contains(reader.tape.records(t), "1") {
+			t.Error("a linearizable read misses the last write")
+		}
+	})
 }
 
 // valve delays incoming data in groups. Each call of hold starts a new group, and each call of release

@@ -11,7 +11,6 @@ const (
 const (
 	lost    = "acknowledged writes are in the stream"
 	twice   = "unknown ones at most once"
-	stale   = "are behind all that was answered before"
 	wanted  = "is older than the client wants|but is read as"
 	untrue  = "tell the store as it was at their offset"
 	differs = "nodes differ"

@@ -234,7 +234,7 @@ var consensusMutations = []mutation{
 		file:   "replication/read/index.go",
 		old:    "x.cfg.Applied.Wait(ctx, p.index)",
 		new:    "x.cfg.Applied.Wait(ctx, p.index&0)",
-		by:     chaos("kill,pause"), says: stale,
+		by:     test("replication", "TestReadWaitsForApply"), says: "before the last write was applied",
 	},
 	{
 		name:   "no-wait-offset",
