@@ -196,6 +196,14 @@ func (m *member) awaitSnapshot(t *testing.T, index uint64) {
 // digest reads all keys, rows and vectors. No write may be in progress.
 func (m *member) digest(t *testing.T) string {
 	t.Helper()
+	digest, _ := m.digestWithOffset(t)
+	return digest
+}
+
+// digestWithOffset is like digest, but an SQL write may be in progress. It also returns the offset at which it has read
+// the rows.
+func (m *member) digestWithOffset(t *testing.T) (digest string, offset uint64) {
+	t.Helper()
 	ctx, keys, vectors := nodetest.Timeout(t), sha256.New(), sha256.New()
 	items, _, err := m.State.List(ctx, "", "", 1000, state.AllKeys, node.Read{})
 	must(t, err)
@@ -204,7 +212,7 @@ func (m *member) digest(t *testing.T) string {
 	}
 	// Each row has a page of its own, whose checksum covers the rest of the value.
 	const query = "SELECT id, hex(substr(v, 1, 4)) FROM t ORDER BY id"
-	table, _, err := m.SQL.Query(ctx, record.SQLStatement{SQL: []byte(query)}, node.Read{})
+	table, offset, err := m.SQL.Query(ctx, record.SQLStatement{SQL: []byte(query)}, node.Read{})
 	must(t, err)
 	ids, _, err := m.Vectors.IDs(ctx, collection, node.Read{})
 	must(t, err)
@@ -214,6 +222,7 @@ func (m *member) digest(t *testing.T) string {
 		must(t, err)
 		vectors.Write(record.AppendVector([]byte(id), point.Vector))
 	}
-	return fmt.Sprintf("%d keys (%.6x), %d rows (%.6x), %d vectors (%.6x)", len(items), keys.Sum(nil),
+	digest = fmt.Sprintf("%d keys (%.6x), %d rows (%.6x), %d vectors (%.6x)", len(items), keys.Sum(nil),
 		len(table.Rows), sha256.Sum256(fmt.Append(nil, table.Rows)), len(ids), vectors.Sum(nil))
+	return digest, offset
 }

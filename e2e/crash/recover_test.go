@@ -87,7 +87,9 @@ func (r *recording) checkData(t *testing.T, m *member, acknowledged progress) {
 		t.Fatalf("acknowledged writes are lost: the node has offset %d and entry %d, but had offset %d and entry %d",
 			offset, index, acknowledged.Offset, acknowledged.Index)
 	}
-	if got, want := m.digest(t), r.final.Digests[offset]; got != want {
+	// A long SQL write that the crash has interrupted continues in the background, and may advance the offset.
+	got, offset := m.digestWithOffset(t)
+	if want := r.final.Digests[offset]; got != want {
 		t.Fatalf("the data at offset %d is wrong: the node has %q, want %q", offset, got, want)
 	}
 	checkUndamaged(t, m)
