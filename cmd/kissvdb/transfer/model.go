@@ -68,9 +68,9 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 // errExpired marks a row that has expired and is skipped.
 var errExpired = errors.New("expired")
 
-// isReserved reports whether a key or a collection belongs to the embedding of documents. Such data holds only together
-// with the rest of its cluster, so it is not copied in parts.
-func isReserved(name string) bool { return access.IsBookkeeping(name) }
+// isBookkeeping reports whether a key or a collection belongs to the embedding of documents. Such data holds only
+// together with the rest of its cluster, so it is not copied in parts.
+func isBookkeeping(name string) bool { return access.IsBookkeeping(name) }
 
 // keys is the model of the key-value store.
 type keys struct{}
@@ -103,7 +103,7 @@ func (keys) write(b *batch, r row) error {
 func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		for item, err := range c.List(ctx, "") {
-			if strings.HasPrefix(item.Key, indexPrefix) || isReserved(item.Key) {
+			if strings.HasPrefix(item.Key, indexPrefix) || isBookkeeping(item.Key) {
 				// The cluster maintains these keys itself, so they are not exported.
 				continue
 			}

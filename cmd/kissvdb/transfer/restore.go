@@ -70,7 +70,7 @@ func (p Pattern) matches(name string) bool {
 	if p.kind == "sql" {
 		p.name, name = foldName(p.name), foldName(name)
 	}
-	return name == p.name || p.prefix && strings.HasPrefix(name, p.name) && (p.kind == "sql" || !isReserved(name))
+	return name == p.name || p.prefix && strings.HasPrefix(name, p.name) && (p.kind == "sql" || !isBookkeeping(name))
 }
 
 var collectionName = regexp.MustCompile(`^[\w-][\w.-]*$`)

@@ -91,7 +91,7 @@ func keySet(ctx context.Context, c *copier, from *offline.Data, p Pattern) (*ite
 func selectKeys(from *offline.Data, p Pattern) items {
 	return func(yield func(offline.Item, error) bool) {
 		for item, err := range from.Items(p.name) {
-			if p.prefix && isReserved(item.ID) {
+			if p.prefix && isBookkeeping(item.ID) {
 				continue
 			}
 			if err == nil && !p.matches(item.ID) || !yield(item, err) {
