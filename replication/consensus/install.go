@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
@@ -53,6 +54,7 @@ func (t *transport) makeRoom(req *raft.InstallSnapshotRequest) error {
 	if req.Term < t.term() || t.isRedundant(req) {
 		return nil
 	}
+	t.offered.Store(&session.Position{Index: req.LastLogIndex, Term: req.LastLogTerm})
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
 	t.wg.Go(func() {
@@ -181,6 +183,15 @@ func (t *transport) abortIfStalled(r *transfer) (stop func()) {
 		}
 	})
 	return stop
+}
+
+// OfferedSnapshot returns the last entry of the snapshot that this node was most recently asked to install, or zero.
+// That entry is committed, whether or not the snapshot has been accepted.
+func (r *Raft) OfferedSnapshot() session.Position {
+	if last := r.transport.offered.Load(); last != nil {
+		return *last
+	}
+	return session.Position{}
 }
 
 // Installing reports whether a snapshot from the leader is being received or restored.

@@ -49,7 +49,9 @@ type transport struct {
 	snapshotTurn chan struct{}            // a semaphore that is held during receiveSnapshot
 	installs     chan chan struct{}       // makes filterIncoming hold all messages until the given channel is closed
 	incoming     atomic.Pointer[transfer] // the snapshot that is being installed, or nil
-	heard        atomic.Uint64            // see Raft.LeaderMessages
+
+	offered atomic.Pointer[session.Position] // see Raft.OfferedSnapshot
+	heard   atomic.Uint64                    // see Raft.LeaderMessages
 
 	confirmed func() bool                        // see Config.Confirmed
 	full      func() bool                        // see Config.DiskFull

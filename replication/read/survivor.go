@@ -66,9 +66,13 @@ func (s *Survivor) Reapply() bool {
 	return false
 }
 
-// knownCommitted returns the newest log entry that is provably committed. An entry is committed if this node
-// applied it before the last restart, or if the log has a later entry of the same term that holds records. The
-// second rule holds because a leader appends records only after it has applied its previous entry.
+// knownCommitted returns the newest log entry that is provably committed. Each of these facts is a proof:
+//
+//   - This node applied the entry before the last restart. A crash can lose the record of that.
+//   - The log has a later entry of the same term that holds records. A leader appends records only after it has
+//     applied its previous entry.
+//   - A leader has offered a snapshot that ends with a later entry of the same term. The leader of that term wrote
+//     both entries to its log, so the snapshot includes the earlier entry.
 func (s *Survivor) knownCommitted() (known session.Position) {
 	var l raft.Log
 	if s.AppliedAtStart.Index > 0 &&
@@ -76,12 +80,14 @@ func (s *Survivor) knownCommitted() (known session.Position) {
 		known = s.AppliedAtStart
 	}
 	var records session.Position
+	snapshot := s.Raft.OfferedSnapshot()
 	for i := s.Log.Last(); i > known.Index && s.Log.GetLog(i, &l) == nil; i-- {
 		if l.Type != raft.LogCommand || len(l.Data) == 0 {
 			continue
 		}
 		at := session.Position{Index: l.Index, Term: l.Term}
-		if at.Term == records.Term {
+		inSnapshot := at.Term == snapshot.Term && at.Index <= snapshot.Index
+		if inSnapshot || at.Term == records.Term {
 			return at
 		}
 		if l.Data[0] == session.EntryBatches {
