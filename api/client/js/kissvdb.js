@@ -855,13 +855,16 @@ const MAX_REPLACEMENTS = 2;
 const CALLERS = new WeakMap();
 
 /** Returns a client whose requests all act for the user of its first request. Every operation that takes several
- *  requests must use such a client.
+ *  requests must use such a client. Its requests pass through `db`, which may be an instance of a subclass.
  *  @type {(db: KissVDB) => KissVDB} */
 function keepUser(db) {
   const caller = CALLERS.get(db);
   if (typeof caller?.options.key !== 'function' || caller.user) return db;
-  const kept = db.with({});
-  /** @type {Caller} */ (CALLERS.get(kept)).user = {};
+  const kept = db.with({}), user = {};
+  /** @type {Caller} */ (CALLERS.get(kept)).user = user;
+  const userFor = (/** @type {Options['key']} */ key) => (key === caller.options.key ? user : undefined);
+  kept.call = (method, target, call) => db.call(method, target, { ...call, userFor });
+  kept.lines = (method, target, call) => db.lines(method, target, { ...call, userFor });
   return kept;
 }
 
@@ -1684,6 +1687,8 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  * @property {Credential} [credential] the token of a call that has waited before it is sent
+ * @property {(key: Options['key']) => User | undefined} [userFor] returns the user of the operation that the call
+ *   belongs to, unless that operation has another token function
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -1727,7 +1732,10 @@ class Caller {
 
   /** Returns the credential of a call, which is new unless the call has waited.
    *  @param {Call} call */
-  credentialOf(call) { return call.credential ?? new Credential(this.options, this.user); }
+  credentialOf(call) {
+    const user = call.userFor?.(this.options.key) ?? this.user;
+    return call.credential ?? new Credential(this.options, user);
+  }
 
   get parse() { return this.options.parse ?? parseCounters; }
 
@@ -3353,11 +3361,16 @@ function stoppable(caller, open) {
       signal?.removeEventListener('abort', abort);
     }
   }
-  const generator = relay();
+  return beforeExit(relay(), () => controller.abort(STOPPED));
+}
+
+/** Makes `return` and `throw` of a generator call `stop` at once, even if a `next` is pending.
+ *  @type {<T>(generator: AsyncGenerator<T, void>, stop: () => void) => AsyncGenerator<T, void>} */
+function beforeExit(generator, stop) {
   for (const name of /** @type {const} */ (['return', 'throw'])) {
     const finish = generator[name].bind(generator);
     generator[name] = (/** @type {any} */ value) => {
-      controller.abort(STOPPED);
+      stop();
       return finish(value);
     };
   }
@@ -4690,16 +4703,28 @@ refuseOptions(Vectors, {
  * @property {Event[]} changes all changes since the previous iteration; empty after a reload
  */
 
-/** Implements `KissVDB.view`.
- *  @type {(caller: Caller, selection: Selection & Order) => AsyncGenerator<View, void>} */
-async function* streamViews(caller, selection) {
+/** Implements `KissVDB.view` with `db.stream`, which a subclass may override.
+ *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
+function streamViews(db, selection) {
+  /** @type {AsyncGenerator<Event, void> | undefined} */ let events;
+  const views = viewsOf(selection, options => {
+    events = db.stream(options);
+    return events;
+  });
+  const endEvents = async () => events?.return();
+  return beforeExit(views, () => endEvents().catch(() => {}));
+}
+
+/** Opens a stream of the selected items, and yields their state after each change.
+ *  @type {(selection: Selection & Order, open: KissVDB['stream']) => AsyncGenerator<View, void>} */
+async function* viewsOf(selection, open) {
   /** @type {View | undefined} */ let view;
   /** @type {Event[]} The events of a transaction or group that is not yet complete. */
   let pending = [];
   let loading = false;
   const ordered = selection.sort !== undefined || selection.limit !== undefined;
   const options = { ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true };
-  for await (const event of streamEvents(caller, options)) {
+  for await (const event of open(options)) {
     const position = event.type === 'caught_up' || event.type === 'progress';
     if (event.type === 'snapshot' || !view) {
       view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
@@ -5086,7 +5111,7 @@ export class KissVDB {
    * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
    * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
    */
-  view(selection = {}) { return stoppable(this.#caller, caller => streamViews(caller, selection)); }
+  view(selection = {}) { return streamViews(this, selection); }
 
   /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */

@@ -79,6 +79,17 @@ const tests = {
     deepEqual(await Promise.all([items.next(), items.return()]), [DONE, DONE]);
   },
 
+  async 'a view uses the stream of a subclass, and return ends that stream'() {
+    class Tenant extends KissVDB {
+      stream(options) { return super.stream({ ...options, key_prefix: 'tenant-' }); }
+    }
+    const { node, open } = await startQuietNode(), views = new Tenant(node.url).view();
+    await views.next();
+    equal([...open].filter(({ req }) => req.url.includes('key_prefix=tenant-')).length, 1);
+    deepEqual(await Promise.all([views.next(), views.return()]), [DONE, DONE]);
+    await eventually(() => open.size === 0);
+  },
+
   async 'throw and a signal end a subscription with their error'() {
     const { node } = await startQuietNode(), controller = new AbortController(), reason = new Error('signed out');
     const db = new KissVDB(node.url, { signal: controller.signal }), [first, second] = [db.stream(), db.stream()];

@@ -175,6 +175,44 @@ const tests = {
     deepEqual(sent('/v1/'), [ann[0], ann[0]]);
   },
 
+  async 'a subclass sees all requests of an operation, which keep their user'() {
+    const seen = [];
+    class Tenant extends KissVDB {
+      #prefix = 'tenant-';
+
+      async call(method, path, call) {
+        seen.push(await nextTurn(path));
+        return super.call(method, path.replace('/doc/', `/doc/${this.#prefix}`), { ...call });
+      }
+
+      lines(method, path, call) {
+        seen.push(path);
+        return super.lines(method, path, call);
+      }
+    }
+    const { node, sent } = await start([], [[200, { more: true }], [200, {}], [200, { transaction: '1' }]]);
+    const tokens = [ann[0]], db = new Tenant(node.url, { key: () => tokens.pop() ?? bob, learn: false });
+    await db.documents('d').deleteMatching({ n: 1 });
+    deepEqual(sent('/v1/doc/tenant-d/'), [ann[0], ann[0]]);
+
+    tokens.push(ann[1]);
+    await db.transaction(tx => tx.rows('SELECT 1').next());
+    deepEqual(seen.slice(-2), ['/v1/sql/query', '/v1/sql/commit']);
+    deepEqual(sent('/v1/sql/'), [ann[1], ann[1], ann[1]]);
+  },
+
+  async 'a call that a subclass passes to another client has the token of that client'() {
+    const other = await start([bob], [[200, {}]]), { node, sent } = await start([], [[200, {}]]);
+    class Mirrored extends KissVDB {
+      async call(method, path, call) {
+        await super.call(method, path, call);
+        return other.db.call(method, path, call);
+      }
+    }
+    await new Mirrored(node.url, { key: () => ann[0], learn: false }).documents('d').deleteMatching({ n: 1 });
+    deepEqual([sent('/v1/'), other.sent('/v1/')], [[ann[0]], [bob]]);
+  },
+
   async 'only the waiters of one user share a view of a queue'() {
     const tokens = [], { db, sent } = await start(tokens, Array(3).fill([200, { documents: [] }])), queue = db.queue('q');
     for (tokens[0] of [ann[0], ann[0], bob]) queue.claim(1_000);

@@ -375,7 +375,7 @@ export class KissVDB {
    * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
    * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
    */
-  view(selection = {}) { return stoppable(this.#caller, caller => streamViews(caller, selection)); }
+  view(selection = {}) { return streamViews(this, selection); }
 
   /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */

@@ -25,13 +25,16 @@ const MAX_REPLACEMENTS = 2;
 export const CALLERS = new WeakMap();
 
 /** Returns a client whose requests all act for the user of its first request. Every operation that takes several
- *  requests must use such a client.
+ *  requests must use such a client. Its requests pass through `db`, which may be an instance of a subclass.
  *  @type {(db: KissVDB) => KissVDB} */
 export function keepUser(db) {
   const caller = CALLERS.get(db);
   if (typeof caller?.options.key !== 'function' || caller.user) return db;
-  const kept = db.with({});
-  /** @type {Caller} */ (CALLERS.get(kept)).user = {};
+  const kept = db.with({}), user = {};
+  /** @type {Caller} */ (CALLERS.get(kept)).user = user;
+  const userFor = (/** @type {Options['key']} */ key) => (key === caller.options.key ? user : undefined);
+  kept.call = (method, target, call) => db.call(method, target, { ...call, userFor });
+  kept.lines = (method, target, call) => db.lines(method, target, { ...call, userFor });
   return kept;
 }
 

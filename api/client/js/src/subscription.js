@@ -88,11 +88,16 @@ export function stoppable(caller, open) {
       signal?.removeEventListener('abort', abort);
     }
   }
-  const generator = relay();
+  return beforeExit(relay(), () => controller.abort(STOPPED));
+}
+
+/** Makes `return` and `throw` of a generator call `stop` at once, even if a `next` is pending.
+ *  @type {<T>(generator: AsyncGenerator<T, void>, stop: () => void) => AsyncGenerator<T, void>} */
+export function beforeExit(generator, stop) {
   for (const name of /** @type {const} */ (['return', 'throw'])) {
     const finish = generator[name].bind(generator);
     generator[name] = (/** @type {any} */ value) => {
-      controller.abort(STOPPED);
+      stop();
       return finish(value);
     };
   }

@@ -1,9 +1,9 @@
 // Live views, which apply the stream to a snapshot.
 
 import { OPTIONS, checkOptions } from './check.js';
-import { streamEvents } from './stream.js';
+import { beforeExit } from './subscription.js';
 
-/** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./client.js').KissVDB} KissVDB */
 /** @typedef {import('./stream.js').Event} Event */
 /** @typedef {import('./stream.js').Selection} Selection */
 
@@ -19,16 +19,28 @@ import { streamEvents } from './stream.js';
  * @property {Event[]} changes all changes since the previous iteration; empty after a reload
  */
 
-/** Implements `KissVDB.view`.
- *  @type {(caller: Caller, selection: Selection & Order) => AsyncGenerator<View, void>} */
-export async function* streamViews(caller, selection) {
+/** Implements `KissVDB.view` with `db.stream`, which a subclass may override.
+ *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
+export function streamViews(db, selection) {
+  /** @type {AsyncGenerator<Event, void> | undefined} */ let events;
+  const views = viewsOf(selection, options => {
+    events = db.stream(options);
+    return events;
+  });
+  const endEvents = async () => events?.return();
+  return beforeExit(views, () => endEvents().catch(() => {}));
+}
+
+/** Opens a stream of the selected items, and yields their state after each change.
+ *  @type {(selection: Selection & Order, open: KissVDB['stream']) => AsyncGenerator<View, void>} */
+async function* viewsOf(selection, open) {
   /** @type {View | undefined} */ let view;
   /** @type {Event[]} The events of a transaction or group that is not yet complete. */
   let pending = [];
   let loading = false;
   const ordered = selection.sort !== undefined || selection.limit !== undefined;
   const options = { ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true };
-  for await (const event of streamEvents(caller, options)) {
+  for await (const event of open(options)) {
     const position = event.type === 'caught_up' || event.type === 'progress';
     if (event.type === 'snapshot' || !view) {
       view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
