@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -91,6 +93,22 @@ func TestDiskOfNeededVoter(t *testing.T) {
 // it replace its own snapshot, which holds a table that has been dropped.
 func TestDiskReplayMakesRoom(t *testing.T) {
 	c := newTmpfsCluster(t, 3, 3000)
+	c.resumeWith(c.killAfterDrop())
+}
+
+// TestDiskLastEntryMakesRoom is like TestDiskReplayMakesRoom, but the voter has lost the record that it had applied the
+// deletion, as after a power failure.
+func TestDiskLastEntryMakesRoom(t *testing.T) {
+	c := newTmpfsCluster(t, 3, 3000)
+	late := c.killAfterDrop()
+	if err := os.Remove(filepath.Join(late.Dir, "raft", "applied")); err != nil {
+		t.Fatal(err)
+	}
+	c.resumeWith(late)
+}
+
+// killAfterDrop leaves the cluster in need of a voter whose log ends with the deletion of a large table.
+func (c *diskCluster) killAfterDrop() (late *Process) {
 	leader, _, late := c.startLedByFirst()
 	c.load(bulkRows("dropped"), 300)
 	c.snapshotTwice(late)
@@ -101,7 +119,7 @@ func TestDiskReplayMakesRoom(t *testing.T) {
 	c.load(bulkKeys("data"), 300)
 	c.turnLogOver()
 	c.kill(leader)
-	c.resumeWith(late)
+	return late
 }
 
 // TestDiskReplayBeatsThinLink checks that a voter that has missed slow statements gets them as entries. A snapshot

@@ -20,8 +20,14 @@ func (r *Replica) prepareInstall(ctx context.Context, leader Member, bytes int64
 // Reapply applies the entries that this node knows to be committed, unless ctx ends first or the disk has no room for
 // them. A restarted node cannot take the snapshots that free its disk space before that, and a leader that has
 // compacted those entries never confirms them.
-func (r *Replica) Reapply(ctx context.Context) {
-	for !r.survivor.Reapply() && task.Sleep(ctx, space.Poll) {
+func (r *Replica) Reapply(ctx context.Context) { r.awaitReplay(ctx, r.survivor.Reapply) }
+
+// ReapplyOffered is like Reapply, but includes the last entry of the log if the leader's snapshot proves that it is
+// committed. That entry may free space, but it may also be the entry at which this node has run out of space.
+func (r *Replica) ReapplyOffered(ctx context.Context) { r.awaitReplay(ctx, r.survivor.ReapplyOffered) }
+
+func (r *Replica) awaitReplay(ctx context.Context, replay func() (done bool)) {
+	for !replay() && task.Sleep(ctx, space.Poll) {
 		if !r.Applying() && r.cfg.Disk.Full() {
 			return
 		}

@@ -26,12 +26,12 @@ func (c *testCluster) startWithoutRoom(id string) *testNode {
 	return n
 }
 
-// expectLastReapplied lets n replay what it can prove to be committed, and checks the last record that it applies.
-func (n *testNode) expectLastReapplied(t *testing.T, want string) {
+// expectLastReapplied calls replay until it returns true, and checks the last record that n has applied.
+func (n *testNode) expectLastReapplied(t *testing.T, replay func() bool, want string) {
 	t.Helper()
-	testenv.Eventually(t, "the replay to end", n.survivor.Reapply)
+	testenv.Eventually(t, "the replay to end", replay)
 	if got := n.tape.records(t); len(got) == 0 || got[len(got)-1] != want {
-		t.Errorf("%s has applied %q, and its last committed record is %q", n.id, got, want)
+		t.Errorf("%s has applied %q, want %q as the last record", n.id, got, want)
 	}
 }
 
@@ -51,13 +51,16 @@ func (c *testCluster) appendUncommitted(leader, holder *testNode, majority ...st
 }
 
 // TestRefusedSnapshotProvesLastEntry checks that a restarted voter can replay the last entry of its log, which may be
-// the deletion that makes room for the leader's snapshot.
+// the deletion that makes room for the leader's snapshot. An ordinary replay omits that entry, which may not fit.
 func TestRefusedSnapshotProvesLastEntry(t *testing.T) {
 	simulateBrakes(t, keepShortLog, func(t *testing.T, c *testCluster, _ *brakes) {
+		propose(t, c.nodes["n3"], "insertion")
 		propose(t, c.nodes["n3"], "deletion")
 		c.outrun(1)
 		c.crash("n1") // This ends the leader's pending message, which would announce the commit.
-		c.startWithoutRoom("n3").expectLastReapplied(t, "deletion")
+		n3 := c.startWithoutRoom("n3")
+		n3.expectLastReapplied(t, n3.survivor.Reapply, "insertion")
+		n3.expectLastReapplied(t, n3.survivor.ReapplyOffered, "deletion")
 	})
 }
 
@@ -72,7 +75,8 @@ func TestRefusedSnapshotProvesNoOtherTerm(t *testing.T) {
 			c.writeEntries(n.id, 5)
 			must(t, n.Snapshots.Take(t.Context()))
 		}
-		c.startWithoutRoom("n1").expectLastReapplied(t, "committed")
+		n1 := c.startWithoutRoom("n1")
+		n1.expectLastReapplied(t, n1.survivor.ReapplyOffered, "committed")
 	})
 }
 
@@ -99,6 +103,6 @@ func TestInstalledSnapshotProvesNoLaterEntry(t *testing.T) {
 			t.Fatalf("the snapshot ends at %+v, want the current term", offered)
 		}
 		c.appendUncommitted(leader, late, others[1:]...)
-		late.expectLastReapplied(t, "committed")
+		late.expectLastReapplied(t, late.survivor.ReapplyOffered, "committed")
 	})
 }

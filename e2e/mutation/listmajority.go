@@ -113,7 +113,7 @@ var majorityMutations = []mutation{
 		name:   "no-reapply",
 		breaks: "a needed voter replays its log to make room for a snapshot",
 		file:   "node/reserve/catchup.go",
-		old:    "r.cfg.Replica.Reapply(ctx)\n",
+		old:    "replay(ctx)\n",
 		new:    "\n",
 		by:     diskTest("TestDiskReplayMakesRoom"), says: "a write through",
 	},

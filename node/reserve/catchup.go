@@ -82,7 +82,11 @@ func (r *Reserves) makeRoomForSnapshot(ctx context.Context, leader replication.M
 	if r.fits(bytes, footprint) {
 		return nil
 	}
-	r.cleanForSnapshot(ctx, bytes, footprint)
+	r.cleanForSnapshot(ctx, r.cfg.Replica.Reapply, bytes, footprint)
+	if ctx.Err() == nil && !r.fitsWithoutSQL(bytes) && r.isNeeded(ctx) {
+		// Neither of the later steps can help, so the last entry of the log is worth its risk.
+		r.cleanForSnapshot(ctx, r.cfg.Replica.ReapplyOffered, bytes, footprint)
+	}
 	switch err := r.checkFree(bytes); {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -115,16 +119,16 @@ func (r *Reserves) fitsWithoutSQL(bytes int64) bool {
 	return r.checkFree(bytes-sql.OnDataDisk(sql.UsedBytes()+sql.WALBytes())) == nil
 }
 
-// cleanForSnapshot lets the cleaner work until the snapshot fits, the cleaner gives up, or its time is over. It does not
-// wait for the reserve, because the cluster may be unable to write until the snapshot is installed.
-func (r *Reserves) cleanForSnapshot(ctx context.Context, bytes, footprint int64) {
+// cleanForSnapshot calls replay, and lets the cleaner work until the snapshot fits, the cleaner gives up, or its time is
+// over. It does not wait for the reserve, because the cluster may be unable to write until the snapshot is installed.
+func (r *Reserves) cleanForSnapshot(ctx context.Context, replay func(context.Context), bytes, footprint int64) {
 	var cleaning sync.WaitGroup
 	defer cleaning.Wait()
 	ctx, cancel := context.WithTimeout(ctx, installPatience)
 	defer cancel()
 	cleaning.Go(func() {
 		defer cancel()
-		r.cfg.Replica.Reapply(ctx)
+		replay(ctx)
 		_ = r.cfg.Disk.MakeRoom(ctx, bytes, installPatience) // The caller measures the disk itself.
 	})
 	cleaning.Go(func() {

@@ -185,7 +185,7 @@ func (t *transport) abortIfStalled(r *transfer) (stop func()) {
 	return stop
 }
 
-// OfferedSnapshot returns the last entry of the snapshot that this node was most recently asked to install, or zero.
+// OfferedSnapshot returns the last entry of the latest snapshot for which Config.PrepareInstall was called, or zero.
 // That entry is committed, whether or not the snapshot has been accepted.
 func (r *Raft) OfferedSnapshot() session.Position {
 	if last := r.transport.offered.Load(); last != nil {

@@ -55,8 +55,15 @@ func (s *Survivor) Run(ctx context.Context) {
 
 // Reapply reports whether this node has applied all entries that it can prove to be committed. If it has not,
 // Reapply tells raft to apply the missing entries.
-func (s *Survivor) Reapply() bool {
-	known := s.knownCommitted()
+func (s *Survivor) Reapply() bool { return s.applyUpTo(s.knownCommitted(session.Position{})) }
+
+// ReapplyOffered is like Reapply, but also takes the snapshot that a leader has offered as proof. That can add the
+// last entry of the log.
+func (s *Survivor) ReapplyOffered() bool {
+	return s.applyUpTo(s.knownCommitted(s.Raft.OfferedSnapshot()))
+}
+
+func (s *Survivor) applyUpTo(known session.Position) (done bool) {
 	if known.Index <= s.Applied.Index() {
 		return true
 	}
@@ -71,16 +78,15 @@ func (s *Survivor) Reapply() bool {
 //   - This node applied the entry before the last restart. A crash can lose the record of that.
 //   - The log has a later entry of the same term that holds records. A leader appends records only after it has
 //     applied its previous entry.
-//   - A leader has offered a snapshot that ends with a later entry of the same term. The leader of that term wrote
+//   - The given end of a snapshot, which may be zero, is a later entry of the same term. The leader of that term wrote
 //     both entries to its log, so the snapshot includes the earlier entry.
-func (s *Survivor) knownCommitted() (known session.Position) {
+func (s *Survivor) knownCommitted(snapshot session.Position) (known session.Position) {
 	var l raft.Log
 	if s.AppliedAtStart.Index > 0 &&
 		s.Log.GetLog(s.AppliedAtStart.Index, &l) == nil && l.Term == s.AppliedAtStart.Term {
 		known = s.AppliedAtStart
 	}
 	var records session.Position
-	snapshot := s.Raft.OfferedSnapshot()
 	for i := s.Log.Last(); i > known.Index && s.Log.GetLog(i, &l) == nil; i-- {
 		if l.Type != raft.LogCommand || len(l.Data) == 0 {
 			continue
