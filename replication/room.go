@@ -26,6 +26,9 @@ func (r *Replica) Reapply(ctx context.Context) { r.awaitReplay(ctx, r.survivor.R
 // committed. That entry may free space, but it may also be the entry at which this node has run out of space.
 func (r *Replica) ReapplyOffered(ctx context.Context) { r.awaitReplay(ctx, r.survivor.ReapplyOffered) }
 
+// OfferProvesMore reports whether Reapply has finished, and ReapplyOffered would apply further entries.
+func (r *Replica) OfferProvesMore() bool { return r.survivor.OfferProvesMore() }
+
 func (r *Replica) awaitReplay(ctx context.Context, replay func() (done bool)) {
 	for !replay() && task.Sleep(ctx, space.Poll) {
 		if !r.Applying() && r.cfg.Disk.Full() {

@@ -60,7 +60,13 @@ func TestRefusedSnapshotProvesLastEntry(t *testing.T) {
 		c.crash("n1") // This ends the leader's pending message, which would announce the commit.
 		n3 := c.startWithoutRoom("n3")
 		n3.expectLastReapplied(t, n3.survivor.Reapply, "insertion")
+		if !n3.OfferProvesMore() {
+			t.Error("the snapshot does not prove the last entry")
+		}
 		n3.expectLastReapplied(t, n3.survivor.ReapplyOffered, "deletion")
+		if n3.OfferProvesMore() {
+			t.Error("the snapshot proves an entry beyond the end of the log")
+		}
 	})
 }
 

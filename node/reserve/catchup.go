@@ -16,7 +16,8 @@ import (
 // A follower that is behind needs room for the leader's snapshot beside its own data, or for the entries that lead up
 // to a deletion. It tries these steps in order:
 //
-//  1. The node replays its own log, and the cleaner removes what the node can do without.
+//  1. The node replays its own log, and the cleaner removes what the node can do without. If neither of the next
+//     steps can help, the replay includes a last entry that only the leader's snapshot proves to be committed.
 //  2. The node deletes its SQL database, which its own snapshot and log can rebuild.
 //  3. The node gives up its vote, deletes all of its data, and joins the cluster again. This requires that a majority
 //     is up to date without the node, and that the cluster's data fits (startover.go).
@@ -83,7 +84,7 @@ func (r *Reserves) makeRoomForSnapshot(ctx context.Context, leader replication.M
 		return nil
 	}
 	r.cleanForSnapshot(ctx, r.cfg.Replica.Reapply, bytes, footprint)
-	if ctx.Err() == nil && !r.fitsWithoutSQL(bytes) && r.isNeeded(ctx) {
+	if ctx.Err() == nil && !r.fitsWithoutSQL(bytes) && r.cfg.Replica.OfferProvesMore() && r.isNeeded(ctx) {
 		// Neither of the later steps can help, so the last entry of the log is worth its risk.
 		r.cleanForSnapshot(ctx, r.cfg.Replica.ReapplyOffered, bytes, footprint)
 	}

@@ -63,6 +63,13 @@ func (s *Survivor) ReapplyOffered() bool {
 	return s.applyUpTo(s.knownCommitted(s.Raft.OfferedSnapshot()))
 }
 
+// OfferProvesMore reports whether Reapply has finished, and ReapplyOffered would apply further entries.
+func (s *Survivor) OfferProvesMore() bool {
+	applied := s.Applied.Index()
+	withoutOffer, withOffer := s.knownCommitted(session.Position{}), s.knownCommitted(s.Raft.OfferedSnapshot())
+	return withoutOffer.Index <= applied && applied < withOffer.Index
+}
+
 func (s *Survivor) applyUpTo(known session.Position) (done bool) {
 	if known.Index <= s.Applied.Index() {
 		return true
