@@ -1057,11 +1057,6 @@ export type Call = {
      */
     credential?: Credential | undefined;
     /**
-     * returns the user of the operation that the call
-     * belongs to, unless that operation has another token function
-     */
-    userFor?: ((key: Options['key']) => User | undefined) | undefined;
-    /**
      * the state of a request that belongs to an SQL transaction
      */
     step?: Step | undefined;

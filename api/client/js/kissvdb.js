@@ -854,6 +854,9 @@ const MAX_REPLACEMENTS = 2;
 /** @type {WeakMap<KissVDB, Caller>} The Caller of each client. */
 const CALLERS = new WeakMap();
 
+/** The member of a Call in which `keepUser` passes the user. It is a symbol, so that a Call can be cloned. */
+const USER_FOR = Symbol('userFor');
+
 /** Returns a client whose requests all act for the user of its first request. Every operation that takes several
  *  requests must use such a client. Its requests pass through `db`, which may be an instance of a subclass.
  *  @type {(db: KissVDB) => KissVDB} */
@@ -863,10 +866,15 @@ function keepUser(db) {
   const kept = db.with({}), user = {};
   /** @type {Caller} */ (CALLERS.get(kept)).user = user;
   const userFor = (/** @type {Options['key']} */ key) => (key === caller.options.key ? user : undefined);
-  kept.call = (method, target, call) => db.call(method, target, { ...call, userFor });
-  kept.lines = (method, target, call) => db.lines(method, target, { ...call, userFor });
+  const member = { [USER_FOR]: userFor };
+  kept.call = (method, target, call) => db.call(method, target, { ...call, ...member });
+  kept.lines = (method, target, call) => db.lines(method, target, { ...call, ...member });
   return kept;
 }
+
+/** Returns the user of the operation that a call belongs to, unless that operation has another token function.
+ *  @type {(call: any, key: Options['key']) => User | undefined} */
+function userOfCall(call, key) { return call[USER_FOR]?.(key); }
 
 /** Returns a string that identifies the user of a client from `keepUser`.
  *  @type {(db: KissVDB) => Promise<string>} */
@@ -1687,8 +1695,6 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  * @property {Credential} [credential] the token of a call that has waited before it is sent
- * @property {(key: Options['key']) => User | undefined} [userFor] returns the user of the operation that the call
- *   belongs to, unless that operation has another token function
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -1733,7 +1739,7 @@ class Caller {
   /** Returns the credential of a call, which is new unless the call has waited.
    *  @param {Call} call */
   credentialOf(call) {
-    const user = call.userFor?.(this.options.key) ?? this.user;
+    const user = userOfCall(call, this.options.key) ?? this.user;
     return call.credential ?? new Credential(this.options, user);
   }
 

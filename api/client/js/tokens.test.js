@@ -205,7 +205,7 @@ const tests = {
     const other = await start([bob], [[200, {}]]), { node, sent } = await start([], [[200, {}]]);
     class Mirrored extends KissVDB {
       async call(method, path, call) {
-        await super.call(method, path, call);
+        await super.call(method, path, structuredClone(call));
         return other.db.call(method, path, call);
       }
     }

@@ -3,7 +3,7 @@
 import { Allowance, isOverload } from './budget.js';
 import { KissVDBError, ProxyError, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
-import { Credential } from './credential.js';
+import { Credential, userOfCall } from './credential.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
 import { Patience, statementTimeout } from './patience.js';
@@ -95,8 +95,6 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  * @property {Credential} [credential] the token of a call that has waited before it is sent
- * @property {(key: Options['key']) => User | undefined} [userFor] returns the user of the operation that the call
- *   belongs to, unless that operation has another token function
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -141,7 +139,7 @@ export class Caller {
   /** Returns the credential of a call, which is new unless the call has waited.
    *  @param {Call} call */
   credentialOf(call) {
-    const user = call.userFor?.(this.options.key) ?? this.user;
+    const user = userOfCall(call, this.options.key) ?? this.user;
     return call.credential ?? new Credential(this.options, user);
   }
 

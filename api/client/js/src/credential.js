@@ -24,6 +24,9 @@ const MAX_REPLACEMENTS = 2;
 /** @type {WeakMap<KissVDB, Caller>} The Caller of each client. */
 export const CALLERS = new WeakMap();
 
+/** The member of a Call in which `keepUser` passes the user. It is a symbol, so that a Call can be cloned. */
+const USER_FOR = Symbol('userFor');
+
 /** Returns a client whose requests all act for the user of its first request. Every operation that takes several
  *  requests must use such a client. Its requests pass through `db`, which may be an instance of a subclass.
  *  @type {(db: KissVDB) => KissVDB} */
@@ -33,10 +36,15 @@ export function keepUser(db) {
   const kept = db.with({}), user = {};
   /** @type {Caller} */ (CALLERS.get(kept)).user = user;
   const userFor = (/** @type {Options['key']} */ key) => (key === caller.options.key ? user : undefined);
-  kept.call = (method, target, call) => db.call(method, target, { ...call, userFor });
-  kept.lines = (method, target, call) => db.lines(method, target, { ...call, userFor });
+  const member = { [USER_FOR]: userFor };
+  kept.call = (method, target, call) => db.call(method, target, { ...call, ...member });
+  kept.lines = (method, target, call) => db.lines(method, target, { ...call, ...member });
   return kept;
 }
+
+/** Returns the user of the operation that a call belongs to, unless that operation has another token function.
+ *  @type {(call: any, key: Options['key']) => User | undefined} */
+export function userOfCall(call, key) { return call[USER_FOR]?.(key); }
 
 /** Returns a string that identifies the user of a client from `keepUser`.
  *  @type {(db: KissVDB) => Promise<string>} */
