@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -105,10 +106,37 @@ func TestStalledLeaderRepeatsHandover(t *testing.T) {
 	})
 }
 
+// distantFollowers is a Config option that places n2 and n3 far from each other, although both are close to n1.
+func distantFollowers(cfg *Config) {
+	near := cfg.Network.Dial
+	slowLinks(1000, 350*time.Millisecond)(cfg)
+	far := cfg.Network.Dial
+	cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if cfg.ID == "n1" || address == cfg.Cluster.Peers[0].Address {
+			return near(ctx, network, address)
+		}
+		return far(ctx, network, address)
+	}
+}
+
+// TestHandoverBetweenDistantFollowers checks that a slow link between two followers does not count as broken.
+func TestHandoverBetweenDistantFollowers(t *testing.T) {
+	simulateBrakes(t, distantFollowers, func(t *testing.T, c *testCluster, _ *brakes) {
+		time.Sleep(5 * time.Minute) // The round trips that were measured at the start expire.
+		_, err := c.nodes["n1"].handover.To(t.Context(), election.Choice{Accept: election.Flawless})
+		must(t, err)
+		c.expectWrites("n2", "n3")
+	})
+}
+
 // TestDeafLeaderHandsOver lets the leader accept no connections, while the connections that it opens work.
 func TestDeafLeaderHandsOver(t *testing.T) {
-	for _, roundTrip := range []time.Duration{0, 150 * time.Millisecond} {
-		t.Run(roundTrip.String(), func(t *testing.T) {
+	for name, links := range map[string]func(*Config){
+		"local":             slowLinks(1000, 0),
+		"distant":           slowLinks(1000, 150*time.Millisecond),
+		"distant followers": distantFollowers,
+	} {
+		t.Run(name, func(t *testing.T) {
 			var deaf atomic.Pointer[string] // the address at which connection attempts are lost
 			tune := func(cfg *Config) {
 				dial := cfg.Network.Dial
@@ -119,7 +147,7 @@ func TestDeafLeaderHandsOver(t *testing.T) {
 					}
 					return dial(ctx, network, address)
 				}
-				slowLinks(1000, roundTrip)(cfg) // In this order, attempts that are already under way are lost too.
+				links(cfg) // In this order, attempts that are already under way are lost too.
 			}
 			simulateBrakes(t, tune, func(t *testing.T, c *testCluster, _ *brakes) {
 				n1 := c.nodes["n1"]

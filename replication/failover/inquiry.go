@@ -38,6 +38,9 @@ type Links struct {
 	Misses []string `json:"misses"` // the ids of the members that did not answer
 	// Backers holds the ids of the voters that have answered, and that may vote. Version 0.6 does not send it.
 	Backers []string `json:"backers,omitempty"`
+	// Farthest is the longest known round trip to the members in Misses, other than the leader. Version 0.7 does not
+	// send it.
+	Farthest time.Duration `json:"farthest,omitempty"`
 }
 
 // inquire asks all other members whether they could lead. It gives the voters a moment to apply the entry at index
@@ -48,7 +51,7 @@ func (h *Handover) inquire(ctx context.Context, applied uint64) election.Success
 	for _, s := range others {
 		farthest = max(farthest, h.cfg.Port.RoundTrip(string(s.ID)))
 	}
-	within := inquiryTimeout + peer.CallTrips*farthest
+	within := answerTime(farthest)
 	reports := make([]election.Report, len(others))
 	var wg sync.WaitGroup
 	for i, s := range others {
@@ -59,6 +62,11 @@ func (h *Handover) inquire(ctx context.Context, applied uint64) election.Success
 		Leader: h.cfg.ID, Term: h.cfg.Raft.CurrentTerm(), Voters: len(h.cfg.Roster.Voters()), Applied: applied,
 		Reports: slices.DeleteFunc(reports, func(r election.Report) bool { return r.ID == "" }),
 	}
+}
+
+// answerTime returns how long a member with the given round-trip time may take to answer.
+func answerTime(roundTrip time.Duration) time.Duration {
+	return inquiryTimeout + peer.CallTrips*roundTrip
 }
 
 // others returns all members except this node.
@@ -72,7 +80,7 @@ func (h *Handover) others() []raft.Server {
 // questions are sent together, so that a distant member costs few round trips.
 func (h *Handover) report(ctx context.Context, s raft.Server, applied uint64, within time.Duration) election.Report {
 	member := h.cfg.Roster.Member(s)
-	ctx, abandon := context.WithTimeout(ctx, 2*within) // The member itself may wait as long for the other members.
+	ctx, abandon := context.WithCancel(ctx)
 	defer abandon()
 	direct, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -113,8 +121,20 @@ func (h *Handover) awaitProgress(ctx context.Context, member peer.Member, applie
 	}
 }
 
-// linksOf asks member which other members it can reach. If member does not answer, it counts as missing this node.
+// linksOf asks member which other members it can reach. Two members can be much farther from each other than from this
+// node, so linksOf asks again if the given time was too short for that distance.
 func (h *Handover) linksOf(ctx context.Context, member peer.Member, within time.Duration) Links {
+	links := h.queryLinks(ctx, member, within)
+	if peer.CallTrips*links.Farthest > within {
+		return h.queryLinks(ctx, member, answerTime(links.Farthest))
+	}
+	return links
+}
+
+// queryLinks sends a LinkQuery. If member does not answer, it counts as missing this node.
+func (h *Handover) queryLinks(ctx context.Context, member peer.Member, within time.Duration) Links {
+	ctx, cancel := context.WithTimeout(ctx, 2*within) // The member itself may wait as long for the other members.
+	defer cancel()
 	links, err := peer.CallJSON[Links](ctx, h.cfg.Port, member, peer.MethodLinks, LinkQuery{Within: within})
 	if err != nil {
 		return Links{Misses: []string{h.cfg.ID}}
@@ -123,7 +143,7 @@ func (h *Handover) linksOf(ctx context.Context, member peer.Member, within time.
 }
 
 // ServeLinks serves peer.MethodLinks.
-func (h *Handover) ServeLinks(ctx context.Context, _ string, q LinkQuery) (Links, error) {
+func (h *Handover) ServeLinks(ctx context.Context, leader string, q LinkQuery) (Links, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Within)
 	defer cancel()
 	others := h.others()
@@ -138,6 +158,9 @@ func (h *Handover) ServeLinks(ctx context.Context, _ string, q LinkQuery) (Links
 		switch {
 		case !isAnswer(errs[i]):
 			links.Misses = append(links.Misses, string(s.ID))
+			if string(s.ID) != leader {
+				links.Farthest = max(links.Farthest, h.cfg.Port.RoundTrip(string(s.ID)))
+			}
 		case errs[i] == nil && s.Suffrage == raft.Voter:
 			links.Backers = append(links.Backers, string(s.ID))
 		}
