@@ -129,6 +129,20 @@ func TestHandoverBetweenDistantFollowers(t *testing.T) {
 	})
 }
 
+// TestFrozenDistantFollowerDelaysNoStop checks that a leader with a successor does not wait for that successor's slow
+// link to a frozen member.
+func TestFrozenDistantFollowerDelaysNoStop(t *testing.T) {
+	simulateBrakes(t, distantFollowers, func(t *testing.T, c *testCluster, _ *brakes) {
+		time.Sleep(time.Minute)
+		c.nodes["n3"].host.Pause(true)
+		defer c.nodes["n3"].host.Pause(false)
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		must(t, c.nodes["n1"].handover.StepDown(ctx))
+		must(t, ctx.Err())
+	})
+}
+
 // TestDeafLeaderHandsOver lets the leader accept no connections, while the connections that it opens work.
 func TestDeafLeaderHandsOver(t *testing.T) {
 	for name, links := range map[string]func(*Config){

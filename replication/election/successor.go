@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Report is what a leader has learned about another member in order to choose a successor.
@@ -15,6 +16,9 @@ type Report struct {
 	Unfit    bool     // whether the member should avoid the leadership, for example because its disk is low
 	Misses   []string // the ids of the members that this member cannot reach
 	Backers  []string // the ids of the voters that this member reaches, and that may vote
+
+	// MissedRoundTrip is the longest round trip to a member in Misses that was given too little time to answer, or zero.
+	MissedRoundTrip time.Duration
 }
 
 // votes reports whether the member counts towards a quorum.

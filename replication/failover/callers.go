@@ -51,7 +51,7 @@ func (h *Handover) cutOff() bool {
 
 // toBetterConnected transfers the leadership if the members confirm that another voter could serve more of them.
 func (h *Handover) toBetterConnected() {
-	for _, next := range h.inquire(h.cfg.Tasks, h.cfg.Machine.Applied.Index()).BetterConnected() {
+	for _, next := range h.findSuccessors(h.cfg.Tasks, election.Succession.BetterConnected) {
 		if !h.cutOff() {
 			return
 		}

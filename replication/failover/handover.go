@@ -44,7 +44,8 @@ func NewHandover(cfg *Config) *Handover { return &Handover{cfg: cfg} }
 // has asked to take over, or "" if no voter was eligible. After an error this node is still the leader.
 func (h *Handover) To(ctx context.Context, choice election.Choice) (asked string, err error) {
 	err = errors.New("it does not answer, is not ready to lead, or does not reach all members")
-	for _, next := range h.inquire(ctx, h.cfg.Machine.Applied.Index()).Successors(choice) {
+	allowed := func(s election.Succession) []election.Report { return s.Successors(choice) }
+	for _, next := range h.findSuccessors(ctx, allowed) {
 		asked = next.ID
 		err = h.cfg.Raft.Transfer(ctx, next.ID)
 		if err == nil || h.cfg.Raft.State() != raft.Leader {
@@ -109,7 +110,7 @@ func (h *Handover) Run() {
 // rescuers returns the voters that could take over from this stalled leader, best first. They have applied the
 // entry at index applied, and have all of this node's entries, without which they would lose the election.
 func (h *Handover) rescuers(applied uint64) []election.Report {
-	all := h.inquire(h.cfg.Tasks, applied).Successors(election.Choice{Accept: election.CutsOff})
+	all := h.inquire(h.cfg.Tasks, applied, 0).Successors(election.Choice{Accept: election.CutsOff})
 	last := h.cfg.Raft.LastIndex()
 	return slices.DeleteFunc(all, func(r election.Report) bool { return r.LastIndex < last })
 }

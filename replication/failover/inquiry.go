@@ -38,20 +38,39 @@ type Links struct {
 	Misses []string `json:"misses"` // the ids of the members that did not answer
 	// Backers holds the ids of the voters that have answered, and that may vote. Version 0.6 does not send it.
 	Backers []string `json:"backers,omitempty"`
-	// Farthest is the longest known round trip to the members in Misses, other than the leader. Version 0.7 does not
-	// send it.
-	Farthest time.Duration `json:"farthest,omitempty"`
+	// MissedRoundTrip is the longest known round trip to a member in Misses, if the query did not allow enough time for
+	// it. It omits the leader, which has measured that link itself. Version 0.7 does not send it.
+	MissedRoundTrip time.Duration `json:"missed_round_trip,omitempty"`
+}
+
+// findSuccessors returns the voters that choose selects from an inquiry. Two members can be much farther from each other
+// than from this node, and then look unlinked. The inquiry is repeated with more time only if it has found nobody,
+// because a frozen member would delay every handover by that time.
+func (h *Handover) findSuccessors(
+	ctx context.Context, choose func(election.Succession) []election.Report,
+) []election.Report {
+	applied := h.cfg.Machine.Applied.Index()
+	first := h.inquire(ctx, applied, 0)
+	var missed time.Duration
+	for _, r := range first.Reports {
+		missed = max(missed, r.MissedRoundTrip)
+	}
+	if found := choose(first); len(found) > 0 || missed == 0 {
+		return found
+	}
+	return choose(h.inquire(ctx, applied, missed))
 }
 
 // inquire asks all other members whether they could lead. It gives the voters a moment to apply the entry at index
-// applied, because followers learn of a commit later than the leader.
-func (h *Handover) inquire(ctx context.Context, applied uint64) election.Succession {
+// applied, because followers learn of a commit later than the leader. Its timeouts allow for this node's own round
+// trips, and for the given round trip.
+func (h *Handover) inquire(ctx context.Context, applied uint64, roundTrip time.Duration) election.Succession {
 	others := h.others()
-	var farthest time.Duration
+	farthest := roundTrip
 	for _, s := range others {
 		farthest = max(farthest, h.cfg.Port.RoundTrip(string(s.ID)))
 	}
-	within := answerTime(farthest)
+	within := inquiryTimeout + peer.CallTrips*farthest
 	reports := make([]election.Report, len(others))
 	var wg sync.WaitGroup
 	for i, s := range others {
@@ -62,11 +81,6 @@ func (h *Handover) inquire(ctx context.Context, applied uint64) election.Success
 		Leader: h.cfg.ID, Term: h.cfg.Raft.CurrentTerm(), Voters: len(h.cfg.Roster.Voters()), Applied: applied,
 		Reports: slices.DeleteFunc(reports, func(r election.Report) bool { return r.ID == "" }),
 	}
-}
-
-// answerTime returns how long a member with the given round-trip time may take to answer.
-func answerTime(roundTrip time.Duration) time.Duration {
-	return inquiryTimeout + peer.CallTrips*roundTrip
 }
 
 // others returns all members except this node.
@@ -80,7 +94,7 @@ func (h *Handover) others() []raft.Server {
 // questions are sent together, so that a distant member costs few round trips.
 func (h *Handover) report(ctx context.Context, s raft.Server, applied uint64, within time.Duration) election.Report {
 	member := h.cfg.Roster.Member(s)
-	ctx, abandon := context.WithCancel(ctx)
+	ctx, abandon := context.WithTimeout(ctx, 2*within) // The member itself may wait as long for the other members.
 	defer abandon()
 	direct, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -101,7 +115,7 @@ func (h *Handover) report(ctx context.Context, s raft.Server, applied uint64, wi
 	}
 	wg.Wait()
 	return election.Report{
-		View: view, Voter: voter, Misses: links.Misses, Backers: links.Backers,
+		View: view, Voter: voter, Misses: links.Misses, Backers: links.Backers, MissedRoundTrip: links.MissedRoundTrip,
 		Applied: progress.Applied, Priority: progress.Priority, Unfit: progress.Unfit,
 	}
 }
@@ -121,20 +135,8 @@ func (h *Handover) awaitProgress(ctx context.Context, member peer.Member, applie
 	}
 }
 
-// linksOf asks member which other members it can reach. Two members can be much farther from each other than from this
-// node, so linksOf asks again if the given time was too short for that distance.
+// linksOf asks member which other members it can reach. If member does not answer, it counts as missing this node.
 func (h *Handover) linksOf(ctx context.Context, member peer.Member, within time.Duration) Links {
-	links := h.queryLinks(ctx, member, within)
-	if peer.CallTrips*links.Farthest > within {
-		return h.queryLinks(ctx, member, answerTime(links.Farthest))
-	}
-	return links
-}
-
-// queryLinks sends a LinkQuery. If member does not answer, it counts as missing this node.
-func (h *Handover) queryLinks(ctx context.Context, member peer.Member, within time.Duration) Links {
-	ctx, cancel := context.WithTimeout(ctx, 2*within) // The member itself may wait as long for the other members.
-	defer cancel()
 	links, err := peer.CallJSON[Links](ctx, h.cfg.Port, member, peer.MethodLinks, LinkQuery{Within: within})
 	if err != nil {
 		return Links{Misses: []string{h.cfg.ID}}
@@ -158,8 +160,9 @@ func (h *Handover) ServeLinks(ctx context.Context, leader string, q LinkQuery) (
 		switch {
 		case !isAnswer(errs[i]):
 			links.Misses = append(links.Misses, string(s.ID))
-			if string(s.ID) != leader {
-				links.Farthest = max(links.Farthest, h.cfg.Port.RoundTrip(string(s.ID)))
+			roundTrip := h.cfg.Port.RoundTrip(string(s.ID))
+			if string(s.ID) != leader && peer.CallTrips*roundTrip > q.Within {
+				links.MissedRoundTrip = max(links.MissedRoundTrip, roundTrip)
 			}
 		case errs[i] == nil && s.Suffrage == raft.Voter:
 			links.Backers = append(links.Backers, string(s.ID))
