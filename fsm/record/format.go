@@ -15,11 +15,11 @@ package record
 //     wrapped in a Versioned of at least that format.
 
 // Format is the newest record format that this program understands.
-const Format = 14
+const Format = 15
 
 // FormatVersioned is the newest format that changes how existing kinds of records behave. Such changes
 // affect the records for which NeedsVersion is true.
-const FormatVersioned = 14
+const FormatVersioned = 15
 
 // FormatFloor is the oldest format that a member must understand for this program to write to its log. Apply still
 // supports all formats, because old logs must replay. The floor must not exceed the format of the last release.
@@ -275,3 +275,5 @@ const (
 	// other records run or are repeated.
 	FormatUndoneStatistics = 14
 )
+
+// Format 15 (release 0.9.0) is the newest format. It can gain additions and changes until it is released.
