@@ -277,3 +277,8 @@ const (
 )
 
 // Format 15 (release 0.9.0) is the newest format. It can gain additions and changes until it is released.
+const (
+	// FormatClaims changes no record. From this format on, every member tells the leader which queued SQL requests it
+	// waits for, and proposes a withdrawn request again. The leader may therefore withdraw those that nobody claims.
+	FormatClaims = 15
+)
