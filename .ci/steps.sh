@@ -72,13 +72,25 @@ present() {
   return 1
 }
 
-# run_steps runs the steps named in its arguments, or all steps in the array $steps if there are none.
+# obstacles holds the reason for each step that cannot run on this machine.
+declare -A obstacles=()
+
+# run_steps runs the steps named in its arguments, where "all" names each step in the array $steps. If one of them
+# has an obstacle, it fails before the first step. Without arguments, it runs the steps that have no obstacle, and
+# the summary lists the others.
 run_steps() {
-  [ $# -gt 0 ] || set -- "${steps[@]}"
+  local named=$#
+  if [[ $named = 0 || $* = all ]]; then set -- "${steps[@]}"; fi
   for current in "$@"; do
     [[ " ${steps[*]} " = *" $current "* ]] || { echo "$current is not a step; the steps are: ${steps[*]}" >&2; exit 2; }
+    [ -z "${obstacles[$current]:-}" ] || skipped+=("$current: ${obstacles[$current]}")
   done
+  if [[ $named != 0 && ${#skipped[@]} != 0 ]]; then
+    printf 'CANNOT RUN %s\n' "${skipped[@]}" >&2
+    exit 1
+  fi
   for current in "$@"; do
+    [ -z "${obstacles[$current]:-}" ] || continue
     printf '\n== %s (%d s)\n' "$current" "$SECONDS"
     "step_$current"
   done

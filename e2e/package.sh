@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Builds a release for this machine, installs its package on a clean Debian system, and
-# runs its life cycle there: start, upgrade, remove, install again, purge. Where Docker is
-# installed, also compares the image of the release with the Dockerfile's.
+# Builds a release for this machine, and tests its files.
 #
-# Needs root, and Debian's mmdebstrap and systemd-container.
+#   bash e2e/package.sh            installs the package on a clean Debian system, and runs its life cycle there:
+#                                  start, upgrade, remove, install again, purge
+#   bash e2e/package.sh --image    compares the image of the release with the Dockerfile's
+#
+# The first needs root, and Debian's mmdebstrap and systemd-container. The second needs Docker.
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
@@ -11,7 +13,16 @@ work=$(mktemp -d)
 trap 'wait; rm -rf "$work"' EXIT
 fail() { echo "FAIL: $*" >&2; exit 1; }
 
-if command -v docker >/dev/null; then
+build_release() {
+  # A release is built from a commit, so commit the working tree to a temporary repository.
+  git init --quiet "$work/clone"
+  git --git-dir "$work/clone/.git" --work-tree . add --all
+  git -C "$work/clone" -c user.name=test -c user.email=test@localhost commit --quiet --message test
+  git -C "$work/clone" reset --quiet --hard
+  bash "$work/clone/.ci/release" "$work/release" linux/amd64
+}
+
+if [ "${1:-}" = --image ]; then
   bash e2e/images.sh
   docker build --quiet --build-arg GOPROXY --tag kissvdb:dev .
   docker build --quiet --build-arg GOPROXY --target build --tag kissvdb:build .
@@ -20,16 +31,29 @@ if command -v docker >/dev/null; then
   docker cp "$container:/root/.cache/go-build" "$work/cache"
   docker rm "$container" >/dev/null
   export GOCACHE=$work/cache
+  build_release
+  image=$(docker load --quiet --input "$work"/release/*-image-amd64.tar.gz | sed -n 's/^Loaded image: //p')
+  for part in User Env ExposedPorts Volumes Healthcheck Entrypoint Cmd; do
+    diff <(docker image inspect --format "{{json .Config.$part}}" kissvdb:dev) \
+      <(docker image inspect --format "{{json .Config.$part}}" "$image") || fail "$image is not what the Dockerfile describes"
+  done
+  for one in kissvdb:dev "$image"; do
+    container=$(docker create "$one")
+    docker export "$container" | tar -tv >"$work/files"
+    docker rm --volumes "$container" >/dev/null
+    grep -q '^drwxrwxrwt .* tmp/$' "$work/files" || fail "$one has no temporary folder"
+    grep -Eq '^-rw-r--r-- .* [0-9]{6} .* etc/ssl/certs/ca-certificates.crt$' "$work/files" || fail "$one has no root certificates"
+    docker run --rm --entrypoint rust-kiss-vdb "$one" version || fail "$one has no rust-kiss-vdb"
+  done
+  docker run --rm "$image" version | grep "$(git -C "$work/clone" rev-parse HEAD)" || fail "$image does not know its commit"
+  echo "ok: the image does what it should ($SECONDS s)"
+  exit
 fi
+
 mmdebstrap --quiet --variant=apt --include=systemd-sysv --dpkgopt=force-unsafe-io \
   --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr bookworm "$work/system" http://deb.debian.org/debian &
 system=$!
-# A release is built from a commit, so commit the working tree to a temporary repository.
-git init --quiet "$work/clone"
-git --git-dir "$work/clone/.git" --work-tree . add --all
-git -C "$work/clone" -c user.name=test -c user.email=test@localhost commit --quiet --message test
-git -C "$work/clone" reset --quiet --hard
-bash "$work/clone/.ci/release" "$work/release" linux/amd64
+build_release
 wait $system
 
 tar -C "$work" -xf "$work"/release/*-linux-amd64.tar.gz
@@ -99,20 +123,4 @@ END
 systemd-nspawn --quiet --directory "$work/system" --private-network --register=no --keep-unit --console=pipe \
   --boot -- --unit=operator.service </dev/null || { cat "$work/system/output"; fail "see above"; }
 
-if command -v docker >/dev/null; then
-  image=$(docker load --quiet --input "$work"/release/*-image-amd64.tar.gz | sed -n 's/^Loaded image: //p')
-  for part in User Env ExposedPorts Volumes Healthcheck Entrypoint Cmd; do
-    diff <(docker image inspect --format "{{json .Config.$part}}" kissvdb:dev) \
-      <(docker image inspect --format "{{json .Config.$part}}" "$image") || fail "$image is not what the Dockerfile describes"
-  done
-  for one in kissvdb:dev "$image"; do
-    container=$(docker create "$one")
-    docker export "$container" | tar -tv >"$work/files"
-    docker rm --volumes "$container" >/dev/null
-    grep -q '^drwxrwxrwt .* tmp/$' "$work/files" || fail "$one has no temporary folder"
-    grep -Eq '^-rw-r--r-- .* [0-9]{6} .* etc/ssl/certs/ca-certificates.crt$' "$work/files" || fail "$one has no root certificates"
-    docker run --rm --entrypoint rust-kiss-vdb "$one" version || fail "$one has no rust-kiss-vdb"
-  done
-  docker run --rm "$image" version | grep "$(git -C "$work/clone" rev-parse HEAD)" || fail "$image does not know its commit"
-fi
-echo "ok: the package and the image do what they should ($SECONDS s)"
+echo "ok: the package does what it should ($SECONDS s)"

@@ -1,5 +1,5 @@
 # Builds the files of a release for a tag such as v1.2.3, and attaches them to a draft of that release.
-# It does not run .ci/extended, which needs root on Debian and must pass before the tag is pushed.
+# It does not run `.ci/extended all`, which needs root on Debian and must pass before the tag is pushed.
 name: Release
 
 on:
