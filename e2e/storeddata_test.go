@@ -47,6 +47,8 @@ type storedData struct {
 //     index that fits only some parameters of a statement, and an update through a view.
 //   - format-7 was written by commit 386d0c8. It has record format 14, with updates through nested views before and
 //     after an index is added to an analyzed table.
+//   - format-8 was written by commit bac8371, also with record format 14. It has an embedded collection with its
+//     passages, a deployment, and values of random() and randomblob() from a plain write, a transaction and a slow write.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	samples, err := filepath.Glob(*stored)
