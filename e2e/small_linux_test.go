@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // smallDisk is the mount option that sets the disk size of each node in TestSmallMachines. It is large
@@ -34,7 +35,7 @@ func (c *Processes) onSmallMachines(disk string) {
 
 func (p *Process) mountTmpfs(options string) {
 	if err := unix.Mount("tmpfs", p.Dir, "tmpfs", 0, options); err != nil {
-		p.t.Skipf("needs the right to mount: %v", err)
+		testenv.CannotMount(p.t, err)
 	}
 }
 
@@ -44,10 +45,10 @@ func (c *Processes) onOwnDisks(mount func(*Process)) {
 	// The thread is never unlocked, because no other goroutine may run in its mount namespace.
 	runtime.LockOSThread()
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		c.t.Skipf("needs the right to mount: %v", err)
+		testenv.CannotMount(c.t, err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		c.t.Skipf("needs the right to mount: %v", err)
+		testenv.CannotMount(c.t, err)
 	}
 	for _, p := range c.nodes {
 		if err := os.Mkdir(p.Dir, 0o700); err != nil {

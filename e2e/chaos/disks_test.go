@@ -14,15 +14,13 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func needDisks(t *testing.T) {
 	t.Helper()
 	if err := disk.Available(); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		testenv.CannotMount(t, err)
 	}
 }
 

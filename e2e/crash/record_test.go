@@ -94,8 +94,8 @@ func recordSteps(t *testing.T, s setup, scenario func(*player)) *recording {
 	r := &recording{stage: stage(t.TempDir()), setup: s}
 	must(t, r.stage.save(progress{}))
 	d, err := disk.Open(string(r.stage))
-	if errors.Is(err, disk.ErrUnavailable) && os.Getenv("CI") != "true" {
-		t.Skip(err)
+	if errors.Is(err, disk.ErrUnavailable) {
+		testenv.CannotMount(t, err)
 	}
 	must(t, err)
 	defer func() { must(t, d.Close()) }()

@@ -17,16 +17,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // open opens a disk that is closed when the test ends.
 func open(t *testing.T) *Disk {
 	t.Helper()
 	if err := Available(); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		testenv.CannotMount(t, err)
 	}
 	d, err := Open(t.TempDir())
 	if err != nil {

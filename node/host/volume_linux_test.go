@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestVolumeNeedsASize checks that a file system without a size is not taken for a full disk.
@@ -12,7 +14,7 @@ func TestVolumeNeedsASize(t *testing.T) {
 	for kind, want := range map[string]bool{"tmpfs": true, "ramfs": false} {
 		dir, mount := t.TempDir(), t.TempDir()
 		if err := syscall.Mount(kind, mount, kind, 0, ""); err != nil {
-			t.Skipf("cannot mount %s: %v", kind, err)
+			testenv.CannotMount(t, err)
 		}
 		defer syscall.Unmount(mount, syscall.MNT_DETACH)
 		if err := os.WriteFile(filepath.Join(dir, lockFile), nil, 0o600); err != nil {
