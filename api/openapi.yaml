@@ -3157,7 +3157,7 @@ paths:
       tags: [cluster]
       operationId: startBackup
       summary: Begin a full backup
-      description: The backup is stored at the destination of the continuous backup. `GET /v1/backups` says whether this node is still writing it.
+      description: The backup is stored at the destination of the continuous backup. `GET /v1/backups` says whether this node is still writing it. If it fails, this node reports the warning `full_backup`, and retries every minute until it succeeds or the node stops.
       responses:
         '200':
           description: The backup has started.

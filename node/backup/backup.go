@@ -9,6 +9,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -27,8 +28,13 @@ type Config struct {
 	Interval time.Duration  // the time between full backups
 	KeepDays int            // how many days backups are kept; zero means forever
 
-	// writeInterval, if not zero, overrides the constant of the same name in tests.
-	writeInterval time.Duration
+	// These fields, if not zero, override the constants of the same names in tests.
+	writeInterval, fullRetryDelay time.Duration
+}
+
+// retryDelay returns the pause before a failed full backup is retried, whether it was scheduled or requested.
+func (c Config) retryDelay() time.Duration {
+	return min(c.Interval, cmp.Or(c.fullRetryDelay, fullRetryDelay))
 }
 
 // Service takes the backups of one node. Its methods are safe for concurrent use.
@@ -41,7 +47,7 @@ type Service struct {
 	// The following fields track the full backup that Start requests.
 	start   chan struct{}
 	running atomic.Bool
-	lastErr atomic.Pointer[error]
+	lastErr atomic.Pointer[error] // why the last attempt has failed, or nil
 }
 
 // New returns the service for src. The continuous backup starts with Run.
@@ -62,12 +68,18 @@ func (s *Service) Run(ctx context.Context) {
 	var loop sync.WaitGroup
 	defer loop.Wait()
 	loop.Go(func() { s.continuous.run(ctx) })
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-retry:
+			s.request()
 		case <-s.start:
-			s.saveRequested(ctx)
+			retry = nil
+			if !s.saveRequested(ctx) {
+				retry = time.After(s.cfg.retryDelay())
+			}
 		}
 	}
 }
@@ -96,7 +108,7 @@ func (s *Service) Checks() []host.Check {
 	if s.continuous == nil {
 		return nil
 	}
-	return s.continuous.checks()
+	return s.continuous.checks(s.requestFailure())
 }
 
 // Full returns a complete backup of the node's data as of the call or slightly later. The caller must close the
@@ -131,8 +143,8 @@ func (s *Service) List(ctx context.Context) (*Listing, error) {
 		return nil, errDisabled()
 	}
 	l := &Listing{Target: s.cfg.To.Name, Running: s.running.Load()}
-	if err := s.lastErr.Load(); err != nil && !l.Running {
-		l.Error = (*err).Error()
+	if !l.Running {
+		l.Error = s.requestFailure()
 	}
 	saved, err := listBackups(ctx, s.cfg.To)
 	if err != nil {
@@ -155,19 +167,33 @@ func listBackups(ctx context.Context, in archive.Target) ([]archive.Saved, error
 	return repository.Saved(ctx, maxListed)
 }
 
-// Start requests a full backup to the target of the continuous backup, unless an earlier
-// request to this node is still running.
+// Start requests a full backup to the target of the continuous backup, unless an earlier request to this node is still
+// running. If the backup fails, this node warns of that and retries it, until it succeeds or the node stops.
 func (s *Service) Start() error {
 	if s.continuous == nil {
 		return errDisabled()
 	}
-	if s.running.CompareAndSwap(false, true) {
-		s.start <- struct{}{}
-	}
+	s.request()
 	return nil
 }
 
-func (s *Service) saveRequested(ctx context.Context) {
+func (s *Service) request() {
+	if s.running.CompareAndSwap(false, true) {
+		s.start <- struct{}{}
+	}
+}
+
+// requestFailure returns why the last attempt at a requested backup has failed, or an empty string if it has not.
+func (s *Service) requestFailure() string {
+	if err := s.lastErr.Load(); err != nil {
+		return (*err).Error()
+	}
+	return ""
+}
+
+// saveRequested makes one attempt at the requested backup, and reports whether it has succeeded.
+func (s *Service) saveRequested(ctx context.Context) bool {
+	defer s.running.Store(false)
 	repository, err := archive.Create(ctx, s.cfg.To)
 	if err == nil {
 		err = s.src.save(ctx, repository, func(uint64) {})
@@ -176,8 +202,8 @@ func (s *Service) saveRequested(ctx context.Context) {
 	if err != nil {
 		s.log.Warn("the requested backup failed", "error", err)
 		s.lastErr.Store(&err)
-	} else {
-		s.lastErr.Store(nil)
+		return false
 	}
-	s.running.Store(false)
+	s.lastErr.Store(nil)
+	return true
 }

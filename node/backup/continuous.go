@@ -84,7 +84,8 @@ func (t *tracker) endFull(failure string) {
 	t.update(func(p *Progress) { p.FullError, p.Attempts = failure, Attempts{Changed: time.Now()} })
 }
 
-func (c *continuous) checks() []host.Check {
+// checks returns the health checks. If a backup that was requested from this node has failed, requestFailure says why.
+func (c *continuous) checks(requestFailure string) []host.Check {
 	p := c.progress.Load()
 	check := host.Check{Name: "backup", Detail: fmt.Sprintf("offset %d in %s", p.Offset, c.cfg.To.Name)}
 	if p.Age() >= maxLag {
@@ -98,8 +99,8 @@ func (c *continuous) checks() []host.Check {
 		check.Warning = *unshared
 	}
 	full := host.Check{Name: "full_backup", Detail: "none has failed"}
-	if p.FullError != "" {
-		full.Warning = fmt.Sprintf("the last full backup to %s has failed: %s", c.cfg.To.Name, p.FullError)
+	if failure := cmp.Or(p.FullError, requestFailure); failure != "" {
+		full.Warning = fmt.Sprintf("the last full backup to %s has failed: %s", c.cfg.To.Name, failure)
 	}
 	checks := []host.Check{check, full}
 	if time.Since(p.Gap) < gapWarningTime {

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// Eager returns a copy of c that writes the log to the backup four times per second.
+// Eager returns a copy of c that writes the log to the backup four times per second, and retries a failed
+// full backup as often.
 func (c Config) Eager() Config {
-	c.writeInterval = time.Second / 4
+	c.writeInterval, c.fullRetryDelay = time.Second/4, time.Second/4
 	return c
 }
 

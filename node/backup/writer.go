@@ -117,6 +117,8 @@ func (w *writer) inherit(a Attempts) {
 		w.progress.update(func(p *Progress) { p.FullError, p.Attempts = failure, a })
 	case a.Count > 0 || w.progress.Load().Attempts.Count > 0: // A member has missed the end of the last attempt.
 		w.progress.endFull("")
+	case w.progress.Load().FullError != "": // The last leader has not retried its failed attempt.
+		w.fullAt, w.nextFull = 0, time.Time{}
 	}
 }
 
@@ -313,7 +315,7 @@ func (w *writer) pollFull() {
 	w.full.cancel()
 	w.full = nil
 	if err != nil {
-		w.fullAt, w.nextFull = 0, time.Now().Add(min(w.cfg.Interval, fullRetryDelay))
+		w.fullAt, w.nextFull = 0, time.Now().Add(w.cfg.retryDelay())
 		w.progress.endFull(err.Error())
 		return
 	}

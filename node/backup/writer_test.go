@@ -45,3 +45,15 @@ func TestInheritedAttempts(t *testing.T) {
 		}
 	}
 }
+
+// TestInheritedFailure checks that a new leader repeats a full backup that has failed under the last leader, even if the
+// target has a recent backup. Nothing else would end the warning.
+func TestInheritedFailure(t *testing.T) {
+	t.Parallel()
+	w := &writer{cfg: Config{Interval: time.Hour}, progress: &tracker{}, fullAt: 7, nextFull: time.Now().Add(time.Hour)}
+	w.progress.Store(&Progress{FullError: "the target is down"})
+	w.inherit(Attempts{Changed: time.Now()})
+	if w.fullAt != 0 || w.nextFull.After(time.Now()) {
+		t.Errorf("the next full backup is due at %v, and only if the log grows beyond entry %d", w.nextFull, w.fullAt)
+	}
+}
