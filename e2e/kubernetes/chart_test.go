@@ -216,3 +216,28 @@ func TestRefusedValues(t *testing.T) {
 		}
 	}
 }
+
+// TestLargeNumbers checks that a number reaches the pods with all its digits, or is refused.
+func TestLargeNumbers(t *testing.T) {
+	for values, name := range map[string]string{
+		"env: {OIDC_AUDIENCE: 123456789012345678}":             "env.OIDC_AUDIENCE",
+		"env: {OIDC_AUDIENCE: 1234567890.1234567890}":          "env.OIDC_AUDIENCE",
+		"env: {CLUSTER_PRIORITY: -9007199254740993}":           "env.CLUSTER_PRIORITY",
+		"restore: {from: 's3://a', to: 9007199254740993}":      "restore.to",
+		"job: {args: [restore, 9007199254740993]}":             "job.args.1",
+		"tolerations: [{tolerationSeconds: 9007199254740993}]": "tolerations.0.tolerationSeconds",
+	} {
+		_, err := release{}.render(values)
+		if err == nil || !strings.Contains(err.Error(), name+" is a number that Helm rounds") {
+			t.Errorf("%s: got %v, want a refusal of %s", values, err, name)
+		}
+	}
+	for _, number := range []string{`"123456789012345678"`, "9007199254740991", "0.25"} {
+		// The chart does not read the global values of a parent chart.
+		r := release{}.upgrade(t, "{global: {id: 123456789012345678}, env: {OIDC_AUDIENCE: "+number+"}}")
+		env := find[*apps.StatefulSet](t, r, "kissvdb").Spec.Template.Spec.Containers[0].Env
+		if want := (core.EnvVar{Name: "OIDC_AUDIENCE", Value: strings.Trim(number, `"`)}); !slices.Contains(env, want) {
+			t.Errorf("%s: got %v", number, env)
+		}
+	}
+}

@@ -45,3 +45,22 @@ read-replica: {{ include "kissvdb.name" . }}-read
 {{- define "kissvdb.string" -}}
 {{ ternary . (toJson .) (kindIs "string" .) | quote }}
 {{- end }}
+
+{{/*
+Fails if .value contains a number that may have lost digits. .path is the name of .value. Helm reads an unquoted
+number as a float64 before any template sees it, so the chart can only refuse it.
+*/}}
+{{- define "kissvdb.checkNumbers" -}}
+{{- $path := .path -}}
+{{- if or (kindIs "map" .value) (kindIs "slice" .value) -}}
+  {{- range $key, $value := .value -}}
+    {{- include "kissvdb.checkNumbers" (dict "path" (printf "%s.%v" $path $key) "value" $value) -}}
+  {{- end -}}
+{{- else if kindIs "float64" .value -}}
+  {{- /* Integers are exact below 2^53. A large number with a fraction is an id, such as 1234567890.1234567890. */ -}}
+  {{- $limit := ternary 9007199254740992.0 1000000.0 (eq .value (floor .value)) -}}
+  {{- if ge (maxf .value (mulf .value -1)) $limit -}}
+    {{- fail (printf "%s is a number that Helm rounds: put it in quotes, or use --set-string" (trimPrefix "." $path)) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

@@ -1,4 +1,5 @@
-{{- /* Refuses combinations of values that would lose the quorum or data. It renders nothing. */ -}}
+{{- /* Refuses rounded numbers, and combinations of values that would lose the quorum or data. It renders nothing. */ -}}
+{{- include "kissvdb.checkNumbers" (dict "path" "" "value" (omit .Values "global")) -}}
 {{- $replicas := int .Values.replicaCount -}}
 {{- $founders := int .Values.founders -}}
 {{- if and $replicas (lt $replicas $founders) -}}
