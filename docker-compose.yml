@@ -14,7 +14,7 @@
 #   export KISSVDB_ENDPOINTS=127.0.0.1:9917,127.0.0.1:9927,127.0.0.1:9937
 #
 # Set RUSTKISS_API_KEY or KISSVDB_API_KEY in the environment to protect the API.
-# Without a key, the API is open.
+# Without a key, the API is open. docs/COMPOSE.md describes the other settings.
 #
 # The service certs creates the certificates by which the nodes recognize each
 # other, and renews them whenever the cluster starts. Here the nodes share its
@@ -37,6 +37,7 @@ x-node: &node
   stop_grace_period: 10s
   mem_limit: 1g
   pids_limit: 1000
+  extra_hosts: ["host.docker.internal:host-gateway"] # Docker on Linux does not define this name
 
 x-environment: &environment
   RUSTKISS_API_KEY: ${RUSTKISS_API_KEY:-}
@@ -45,8 +46,15 @@ x-environment: &environment
   LOGS: ${LOGS:-info}
   GOMEMLIMIT: 900MiB # below mem_limit, so that Go frees memory in time
   CLUSTER_PEERS: n1=n1:9918,n2=n2:9918,n3=n3:9918
-  # These settings are taken from the environment; see docs/ANSWERS.md and docs/SIGNIN.md.
-  # In their URLs, localhost would be the node's own container.
+  CLUSTER_BIND: 0.0.0.0:9918 # a container can get another address while it runs
+  # These settings are taken from the environment; see docs/SETTINGS.md. In their
+  # URLs, this machine is host.docker.internal, and localhost is the node's container.
+  RUSTKISS_API_KEY_PREVIOUS:
+  KISSVDB_API_KEY_PREVIOUS:
+  TOKEN_KEY:
+  TOKEN_AUDIENCE:
+  CORS_ALLOWED_ORIGINS:
+  REQUEST_TIMEOUT_SECS:
   EMBED_URL:
   EMBED_API_KEY:
   OIDC_SQL_SET:
@@ -54,6 +62,25 @@ x-environment: &environment
   OIDC_AUDIENCE:
   OIDC_JWKS_URL:
   OIDC_RATE:
+  DOCSTORE_ENABLED:
+  SNAPSHOT_INTERVAL_SECS:
+  CHECKSUM_INTERVAL_SECS:
+  LIVE_BROADCAST_CAPACITY:
+  WAL_SEGMENT_MAX_BYTES:
+  WAL_RETENTION_SEGMENTS:
+  RAFT_LOG_MAX_BYTES:
+  MAX_BODY_BYTES:
+  MAX_JSON_BYTES:
+  MAX_KEY_LEN:
+  MAX_COLLECTION_LEN:
+  MAX_ID_LEN:
+  MAX_VECTOR_DIM:
+  MAX_K:
+  MAX_STATE_BATCH:
+  MAX_VECTOR_BATCH:
+  MAX_DOC_FIND:
+  LOG_FORMAT:
+  SLOW_REQUEST_MS:
 
 services:
   certs:
