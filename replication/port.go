@@ -40,6 +40,7 @@ func (r *Replica) serve() {
 		peer.MethodInfo:             r.membersOnly(peer.ServeJSON(r.Members.ServeInfo)),
 		peer.MethodLeaderView:       r.membersOnly(peer.ServeJSON(r.monitor.ServeView)),
 		peer.MethodLinks:            r.membersOnly(peer.ServeJSON(r.handover.ServeLinks)),
+		peer.MethodAwaited:          r.membersOnly(peer.ServeJSON(r.serveAwaited)),
 		peer.MethodCopy:             r.membersOnly(peer.ServeJSON(r.Gossip.ServeCopy)),
 		peer.MethodHalted:           r.membersOnly(peer.ServeJSON(r.Halter.serveHalted)),
 		peer.MethodRebuild:          r.membersOnly(peer.ServeJSON(r.Halter.serveRebuild)),

@@ -3,6 +3,7 @@
 //
 // A Replica wires these packages together (replica.go, port.go), gives access to backups (backup.go), makes room for
 // the leader's snapshots (room.go), and halts if its data has diverged from the leader's data (halt.go, rebuild.go).
+// It also finds the results for which no member waits (awaited.go).
 // Each package uses only the packages in the rows below it.
 //
 //	snapshot                           when to take snapshots, and to compact the log

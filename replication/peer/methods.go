@@ -36,6 +36,7 @@ const (
 	MethodQuorum   = 15 // asks a member to confirm that its cluster has a leader with a majority
 	MethodCopyInfo = 16 // like MethodInfo, for a node that is still receiving its first snapshot
 	MethodLinks    = 17 // asks a member which other members it cannot reach
+	MethodAwaited  = 18 // asks a member which of some results it waits for
 )
 
 var errMalformed = errors.New("replication: malformed message")
