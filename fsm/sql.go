@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"context"
+
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
@@ -29,3 +31,13 @@ func (f *FSM) SQLTransaction(id uint64, owner []byte) sqltx.Handle { return f.sq
 
 // SQLWaiters returns the registry that delivers the results of queued SQL requests.
 func (f *FSM) SQLWaiters() *sqltx.Waiters { return f.sql.Waiters }
+
+// SQLContenders returns the result of sqltx.Scheduler.Contenders. It waits while an entry is applied, and returns nil if
+// ctx ends first.
+func (f *FSM) SQLContenders(ctx context.Context) []uint64 {
+	if !f.writer.lockWithin(ctx) {
+		return nil
+	}
+	defer f.writer.unlock()
+	return f.sql.Contenders()
+}

@@ -220,7 +220,7 @@ func TestWaitingBeginIsRepeated(t *testing.T) {
 			t.Fatalf("first %+v, again %+v", first.result, again)
 		}
 	}
-	if gone.done() != nil || other.done() != nil {
+	if gone.done() == nil || !sqltx.IsWithdrawn(gone.result) || other.done() != nil {
 		t.Errorf("out of turn: %+v, %+v", gone.result, other.result)
 	}
 }

@@ -19,6 +19,7 @@ type Hooks struct {
 	Format          uint64        // the newest record format that the node claims to understand
 	Heartbeat       time.Duration // heartbeat and election timeouts
 	StaleAfter      time.Duration // how far a node may be behind before it is stale
+	ClaimTimeout    time.Duration // how long a member has to claim its queued SQL requests
 	SnapshotEntries uint64        // log entries after which a snapshot is due
 	TrailingLogs    uint64        // log entries kept before a snapshot
 	// ManyKeys is the total size of the keys, in bytes, above which snapshots become incremental.
@@ -41,6 +42,7 @@ type Hooks struct {
 
 func (h *Hooks) setDefaults() {
 	h.Format = cmp.Or(h.Format, record.Format)
+	h.ClaimTimeout = cmp.Or(h.ClaimTimeout, claimTimeout)
 	if h.Wall == nil {
 		h.Wall = time.Now
 	}

@@ -36,6 +36,7 @@
 //	expire.go                      deletes expired items
 //	stamp.go                       lets followers verify the last write when the log is idle
 //	sqlwait.go, sqlqueue.go        waits for the SQL write lock; ends idle transactions
+//	sqlorphans.go                  withdraws the transactions that a dead node has left waiting
 //
 // Package cluster observes the other members, integrity repairs damage, reserve refuses writes before
 // disk or memory is full, host measures the machine, backup takes backups, and offline restores them.

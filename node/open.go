@@ -207,6 +207,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		Pace:           b.pace,
 		Rank:           cluster.Rank,
 		Settle:         b.settle,
+		Awaits:         b.store.SQLWaiters().Expects,
 		StaleAfter:     h.StaleAfter,
 		Network: replication.Network{
 			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
@@ -346,6 +347,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	n.gates = newGates(replica.BatchBytes)
 	n.sqlQueue = &sqlQueue{
 		store: store, replica: replica, members: members, log: log, replicate: n.replicate, gate: n.gates.sql,
+		contended: task.NewSignal(), claimTimeout: b.hooks.ClaimTimeout,
 	}
 	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log}
 	n.indexer = &indexer{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -119,15 +120,21 @@ func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Wri
 	if err != nil {
 		return record.Result{}, err
 	}
-	h.Waiter, h.WaitMS = newWaiter(), wait.limit.Milliseconds()
-	request := record.Wrap(h, p.encoded)
-	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, measured)
-	res, err := n.sqlQueue.submit(ctx, request.Waiter, request.Encoded, wait.grant)
-	forget(err)
-	if sqltx.IsLockTimeout(&res) {
-		return res, late.At(res.Offset)
+	for deadline := time.Now().Add(wait.limit); ; wait.limit = max(time.Until(deadline), 0) {
+		h.Waiter, h.WaitMS = newWaiter(), wait.limit.Milliseconds()
+		request := record.Wrap(h, p.encoded)
+		forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, measured)
+		res, err := n.sqlQueue.submit(ctx, request.Waiter, request.Encoded, wait.grant)
+		forget(err)
+		switch withdrawn := sqltx.IsWithdrawn(&res); {
+		case withdrawn && ctx.Err() == nil:
+			// The leader has taken this node for dead. The request has had no effect, and joins the queue again.
+		case withdrawn, sqltx.IsLockTimeout(&res):
+			return res, late.At(res.Offset)
+		default:
+			return res, err
+		}
 	}
-	return res, err
 }
 
 // replicate adds an encoded record to the log and returns its result once this node has applied it. The error is

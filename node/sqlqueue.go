@@ -48,6 +48,10 @@ type sqlQueue struct {
 	gate      *writeGate
 	// blocker is the id of the last transaction or statement that has held the write lock for longHold.
 	blocker atomic.Uint64
+	// contended wakes watchOrphans when requests may be waiting for the write lock.
+	contended task.Signal
+	// claimTimeout is Hooks.ClaimTimeout.
+	claimTimeout time.Duration
 }
 
 func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
@@ -62,12 +66,13 @@ func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
 
 // run drives the queue while this node is the leader. It ends idle transactions, completes or aborts slow
 // requests (SQL that runs in the background instead of during apply), and resumes the requests that wait for the
-// write lock. On every node, it also serves the restarts of SQLite's WAL.
+// write lock, unless they are orphans. On every node, it also serves the restarts of SQLite's WAL.
 func (q *sqlQueue) run(ctx context.Context) {
-	var wal sync.WaitGroup
-	defer wal.Wait()
-	wal.Go(func() { q.store.SQLWAL().ServeLulls(ctx, q.store.RunSQLChore) })
-	wal.Go(func() { q.announceLulls(ctx) })
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { q.store.SQLWAL().ServeLulls(ctx, q.store.RunSQLChore) })
+	loops.Go(func() { q.announceLulls(ctx) })
+	loops.Go(func() { q.watchOrphans(ctx) })
 	table := q.store.SQLTransactions()
 	var term uint64 // the last Raft term in which this node was seen to be the leader
 	var since int64
@@ -80,6 +85,7 @@ func (q *sqlQueue) run(ctx context.Context) {
 				if status.Term != term {
 					term, since = status.Term, q.store.Now()
 				}
+				q.contended.Notify()
 				wait, progressed = q.lead(ctx, since)
 			}
 			due = time.After(wait)

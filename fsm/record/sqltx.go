@@ -105,8 +105,8 @@ func stepFrees(rec []byte) bool {
 //
 // Layout: kind, Withdraw, length of Ends, then the Transaction and Activity fields of each SQLEnd.
 type SQLAdvance struct {
-	// Withdraw, if not zero, removes a request from the queue because its client has gone. It holds the
-	// request's Queued.Waiter.
+	// Withdraw, if not zero, removes a request from the queue because its client or its node has gone. It
+	// holds the request's Queued.Waiter.
 	Withdraw uint64
 	Ends     []SQLEnd
 }

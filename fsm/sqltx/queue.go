@@ -121,15 +121,17 @@ func (q *queue) remove(r *request) {
 }
 
 // withdraw records that the attempt with the given waiter number no longer waits for its result. The
-// request leaves the queue unless another attempt still waits for it.
-func (q *queue) withdraw(waiter uint64) {
+// request leaves the queue unless another attempt still waits for it. withdraw reports whether the attempt was in
+// the queue.
+func (q *queue) withdraw(waiter uint64) bool {
 	r := q.find(func(r *request) bool { return slices.Contains(r.waiters, waiter) })
 	if r == nil {
-		return
+		return false
 	}
 	if r.waiters = slices.DeleteFunc(r.waiters, func(t uint64) bool { return t == waiter }); len(r.waiters) == 0 {
 		q.remove(r)
 	}
+	return true
 }
 
 // expire removes and returns the requests whose deadline has passed.

@@ -31,10 +31,11 @@ var (
 	// ErrLocked refuses a request that finds the write lock taken and cannot wait for it, because the
 	// request is not wrapped in a record.Queued.
 	ErrLocked = fault.New(fault.Overloaded, "another request is writing to the SQL database")
-	// IsUnsettled and IsLockTimeout recognize errUnsettled and ErrLockTimeout by their messages, which
-	// therefore must not change.
+	// IsUnsettled, IsWithdrawn and IsLockTimeout recognize their errors by the messages, which therefore must not
+	// change.
 	errUnsettled = fault.New(fault.Overloaded,
 		"the commit has arrived while a statement of the transaction was running")
+	errWithdrawn = fault.New(fault.Overloaded, "the request was withdrawn from the queue for the SQL write lock")
 	errQueueFull = fault.New(fault.Overloaded, "too many requests wait to write to the SQL database")
 	// ErrLockTimeout refuses a request that has waited for the write lock for as long as it may.
 	ErrLockTimeout = &fault.Error{
@@ -48,6 +49,11 @@ var (
 // the transaction within the limits. The transaction is still open.
 func IsUnsettled(res *record.Result) bool {
 	return res.Fault != nil && res.Kind == record.KindQueued && res.Fault.Message == errUnsettled.Message
+}
+
+// IsWithdrawn reports whether an attempt has left the queue because of a record.SQLAdvance. It has had no effect.
+func IsWithdrawn(res *record.Result) bool {
+	return res.Fault != nil && res.Kind == record.KindQueued && res.Fault.Message == errWithdrawn.Message
 }
 
 // IsLockTimeout reports whether a request was refused because it had waited too long for the lock.
@@ -189,10 +195,23 @@ func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.
 	return s.runTurn(c, index, r)
 }
 
+// Contenders returns the waiters of the queued requests that would give the write lock to a client's transaction, in the
+// order of the queue. It must be called between entries.
+func (s *Scheduler) Contenders() (waiters []uint64) {
+	for _, r := range s.queue.waiting {
+		if !r.execs {
+			waiters = append(waiters, r.waiters...)
+		}
+	}
+	return waiters
+}
+
 // Advance stages a record.SQLAdvance.
 func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.Result, error) {
 	a, err := record.DecodeSQLAdvance(rec)
-	s.queue.withdraw(a.Withdraw)
+	if s.queue.withdraw(a.Withdraw) {
+		s.Waiters.stageWithdrawal(a.Withdraw, c.Offset)
+	}
 	s.Table.notePause(a.Withdraw)
 	for i := 0; i < len(a.Ends) && err == nil; i++ {
 		end := a.Ends[i]

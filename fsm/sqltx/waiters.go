@@ -39,18 +39,36 @@ func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 	}
 }
 
+// Expects reports whether this node waits for the result of the given waiter. It is safe for concurrent use.
+func (ws *Waiters) Expects(waiter uint64) bool {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return ws.expected[waiter] != nil
+}
+
 // stage queues res for delivery to all attempts of a request, which are identified by their waiter numbers.
 // Every attempt after the first is a retry, so its result is marked as replayed.
 func (ws *Waiters) stage(c *record.Change, waiters []uint64, res record.Result) {
 	c.AddResult(&res)
+	for _, waiter := range waiters {
+		ws.stageFor(waiter, &res)
+		res.Replayed = res.Kind != record.KindQueued
+	}
+}
+
+// stageWithdrawal tells an attempt that it has left the queue. This notice is local to the node. It is not among the
+// results of the entry, which all releases must agree on.
+func (ws *Waiters) stageWithdrawal(waiter, offset uint64) {
+	ws.stageFor(waiter, &record.Result{Kind: record.KindQueued, Offset: offset, Fault: errWithdrawn})
+}
+
+// stageFor queues res for delivery to one attempt, if this node expects its result.
+func (ws *Waiters) stageFor(waiter uint64, res *record.Result) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	for _, waiter := range waiters {
-		if to := ws.expected[waiter]; to != nil {
-			delete(ws.expected, waiter)
-			ws.staged = append(ws.staged, delivery{to, res.Append(nil)})
-		}
-		res.Replayed = res.Kind != record.KindQueued
+	if to := ws.expected[waiter]; to != nil {
+		delete(ws.expected, waiter)
+		ws.staged = append(ws.staged, delivery{to, res.Append(nil)})
 	}
 }
 
