@@ -64,6 +64,8 @@ type cluster struct {
 
 	// faultClients counts the extra clients that were started as part of an injected fault.
 	faultClients atomic.Int64
+	// transactions lets a fault keep the regular clients from running open SQL transactions.
+	transactions turnstile
 
 	// epochs has one element for each time that the cluster was restored from a backup. The element holds the
 	// event stream that preceded the restore.

@@ -16,6 +16,7 @@
 //	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
 //	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
 //	rush.go                           bursts of expensive requests whose callers give up
+//	strand.go                         clients that die with their node while they wait for the SQL write lock
 //	export.go                         slow readers of row streams, also on a tight disk
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
 //	liveness.go, majority.go          the phase that heals only a bare majority, and requires writes from it

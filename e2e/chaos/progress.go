@@ -25,6 +25,7 @@ func (s *simulator) progressFaults() []fault {
 		{name: "backlog", exclusive: true, alone: true, inject: s.catchUp},
 		{name: "handover", exclusive: true, alone: true, inject: s.handOver},
 		{name: "failover", exclusive: true, alone: true, inject: s.failOver},
+		{name: "strand", exclusive: true, alone: true, needs: static, inject: s.strandTransactions},
 		{name: "stale", exclusive: true, alone: true, needs: static, inject: outlastBound},
 	}
 }

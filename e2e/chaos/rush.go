@@ -154,17 +154,20 @@ func (p *member) checkServing() error {
 	if err != nil {
 		return err
 	}
-	err = eventually(recoveryTimeout, p.config.ID+" to serve an SQL write", func(ctx context.Context) error {
-		body := seriesUpdate(1)
-		body["expect_rows"] = 1
-		_, err := p.Do(ctx, http.MethodPost, "/v1/sql/exec", body, nil)
-		if refusedAs(err, "rows_mismatch") {
-			return nil
-		}
-		return errors.Join(errors.New("the write was not applied"), err)
-	})
+	err = eventually(recoveryTimeout, p.config.ID+" to serve an SQL write", p.writeSQL)
 	if err != nil {
 		return err
 	}
 	return writeRefused(p, rushValue, recoveryTimeout)
+}
+
+// writeSQL returns an error unless p applies an SQL write. That write needs the write lock, but changes no data.
+func (p *member) writeSQL(ctx context.Context) error {
+	body := seriesUpdate(1)
+	body["expect_rows"] = 1
+	_, err := p.Do(ctx, http.MethodPost, "/v1/sql/exec", body, nil)
+	if refusedAs(err, "rows_mismatch") {
+		return nil
+	}
+	return errors.Join(errors.New("the write was not applied"), err)
 }

@@ -28,6 +28,10 @@ type sqlTransaction struct {
 
 // transact runs a random transaction. It commits, rolls back or is abandoned.
 func (w *worker) transact(ctx context.Context) error {
+	if !w.transactions.enter() {
+		return nil
+	}
+	defer w.transactions.leave()
 	t := &sqlTransaction{w: w, ctx: ctx, mode: choose(w.random, "immediate", "deferred", "deferred", "read")}
 	end := choose(w.random, "commit", "commit", "commit", "commit", "commit", "commit", "rollback", "")
 	if w.random.IntN(3) > 0 {

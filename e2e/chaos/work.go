@@ -59,6 +59,8 @@ type worker struct {
 	history  *check.History
 	random   *rand.Rand
 	workload workload
+	// transactions is the cluster's turnstile for open SQL transactions.
+	transactions *turnstile
 
 	writes    int
 	seen      uint64            // the highest offset in any response
@@ -73,7 +75,7 @@ const firstFaultClient = 1000
 func (c *cluster) newWorker(id int, seed uint64, load workload) *worker {
 	return &worker{
 		id: id, ledger: httpClient{nodes: c.nodes, next: id}, history: c.history, workload: load,
-		random: rand.New(rand.NewPCG(seed, uint64(id))),
+		random: rand.New(rand.NewPCG(seed, uint64(id))), transactions: &c.transactions,
 	}
 }
 

@@ -6,6 +6,22 @@ func diskTest(name string) check { return check{pkg: "e2e", name: name, args: "-
 // majorityMutations keep a majority of the voters from writing, or endanger that majority.
 var majorityMutations = []mutation{
 	{
+		name:   "keep-orphans",
+		breaks: "the transactions that a dead node has left waiting delay writers by one idle timeout at most",
+		file:   "node/sqlorphans.go",
+		old:    "slices.ContainsFunc(contenders, waitedBefore)",
+		new:    "false && slices.ContainsFunc(contenders, waitedBefore)",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 3 --seeds 1 --faults strand"}, says: "behind stranded",
+	},
+	{
+		name:   "lose-withdrawn",
+		breaks: "a node that was taken for dead proposes its withdrawn requests again",
+		file:   "node/propose.go",
+		old:    "withdrawn && ctx.Err() == nil",
+		new:    "false",
+		by:     test("e2e", "TestOrphansAreWithdrawn"), says: "has waited for the write lock fails",
+	},
+	{
 		name:   "half-vote",
 		breaks: "a crash while a vote is stored grants no vote",
 		file:   "replication/consensus/vote.go",
