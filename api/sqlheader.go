@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/hex"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -66,7 +67,7 @@ func decodeTimeout(w *response, r *request, tx *node.SQLTransaction) error {
 func decodeStep(header http.Header, tx *node.SQLTransaction) error {
 	if text := header.Get(stepHeader); text != "" {
 		var ok bool
-		if tx.After, ok = parsePosition(text); !ok {
+		if tx.After, tx.Salt, ok = parseStep(text); !ok {
 			return fault.New(fault.InvalidArgument,
 				"%s is %q, but must be copied from a response in the same transaction", stepHeader, wire.Clip(text))
 		}
@@ -84,23 +85,42 @@ func decodeStep(header http.Header, tx *node.SQLTransaction) error {
 // setStep sets Kiss-Step to the position of tx, and Kiss-Drafts to the number of its statements that may
 // not be replicated yet. It omits a header whose value is zero.
 func setStep(w *response, tx *node.SQLTransaction) {
-	if at := tx.After; !at.IsZero() {
-		w.Header()[stepHeader] = []string{fmt.Sprintf("%x-%x-%x", at.Step, at.Time, at.Chain)}
+	if !tx.After.IsZero() {
+		w.Header()[stepHeader] = []string{formatStep(tx.After, tx.Salt)}
 	}
 	if tx.Drafts > 0 {
 		w.Header()[draftsHeader] = []string{strconv.Itoa(tx.Drafts)}
 	}
 }
 
-func parsePosition(text string) (at record.SQLPosition, ok bool) {
-	fields := strings.SplitN(text, "-", 3)
+// formatStep returns the value of Kiss-Step: the three numbers of a position, and the salt of a draft unless it is zero.
+func formatStep(at record.SQLPosition, salt record.Secret) string {
+	if salt.IsZero() {
+		return fmt.Sprintf("%x-%x-%x", at.Step, at.Time, at.Chain)
+	}
+	return fmt.Sprintf("%x-%x-%x-%x", at.Step, at.Time, at.Chain, salt[:])
+}
+
+// parseStep is the inverse of formatStep.
+func parseStep(text string) (at record.SQLPosition, salt record.Secret, ok bool) {
 	var numbers [3]uint64
-	for i, field := range fields {
+	fields := strings.SplitN(text, "-", len(numbers)+1)
+	if len(fields) < len(numbers) {
+		return at, salt, false
+	}
+	for i := range numbers {
 		var err error
-		if numbers[i], err = strconv.ParseUint(field, 16, 64); err != nil {
-			return at, false
+		if numbers[i], err = strconv.ParseUint(fields[i], 16, 64); err != nil {
+			return at, salt, false
 		}
 	}
+	if len(fields) > len(numbers) {
+		decoded, err := hex.DecodeString(fields[len(numbers)])
+		if err != nil || len(decoded) != len(salt) {
+			return at, salt, false
+		}
+		salt = record.Secret(decoded)
+	}
 	at = record.SQLPosition{Step: numbers[0], Time: int64(numbers[1]), Chain: numbers[2]}
-	return at, len(fields) == len(numbers) && at.IsValid()
+	return at, salt, at.IsValid()
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -32,7 +33,7 @@ func TestStepHeaders(t *testing.T) {
 	f.do("POST", "/v1/sql/commit", commit, headers{stepHeader: "9-1-1"}).has(t, 409, "drafts_missing")
 	f.do("POST", "/v1/sql/redo", tx.body("DELETE FROM t"), headers{stepHeader: "4-1-1"}).has(t, 409, "drafts_missing")
 	f.post("/v1/sql/redo", tx.body("DELETE FROM t")).has(t, 400, stepHeader)
-	for _, position := range []string{"x", "1-2", "1-2-3-4", "0-0-0", "1-ffffffffffffffff-1"} {
+	for _, position := range []string{"x", "1-2", "1-2-3-4", "1-2-3-", "1-2-3-" + strings.Repeat("ab", 17), "0-0-0", "1-ffffffffffffffff-1"} {
 		tx.drafted(position, "DELETE FROM t").has(t, 400, stepHeader)
 	}
 	tx.drafted("", "DELETE FROM t").has(t, 400, draftsHeader)

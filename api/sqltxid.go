@@ -46,7 +46,7 @@ func parseTransactionID(text string) transactionID {
 		return transactionID{plain: plain, marked: true}
 	}
 	if plain, position, found := strings.Cut(text, "."); found {
-		if lastDraft, ok := parsePosition(position); ok {
+		if lastDraft, _, ok := parseStep(position); ok {
 			return transactionID{plain: plain, lastDraft: lastDraft}
 		}
 	}

@@ -124,6 +124,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 func (f *FSM) beginChange(e *record.Entry) {
 	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
 	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
+	f.change.Secret = e.Secret
 }
 
 // beginSQL prepares for the SQL of an entry. Its schedule counts only if stamped is true.

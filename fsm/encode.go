@@ -10,8 +10,9 @@ import (
 )
 
 // EncodeEntry appends to dst a log entry with the given records. The entry also holds the store's time, a
-// hash of the results so far (record.Stamp), and the list of SQL requests to run (record.Schedule). It is
-// called on the leader of term, and blocks while Apply, Snapshot or Restore is running.
+// hash of the results so far (record.Stamp), the list of SQL requests to run (record.Schedule), and the secret
+// for their random numbers. It is called on the leader of term, and blocks while Apply, Snapshot or Restore is
+// running.
 //
 // The parameter waited is an upper bound on how long any record has been queued on the leader. If an item
 // is due to expire, the entry is backdated to the start of that wait, so that queuing does not make a TTL
@@ -25,8 +26,21 @@ func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records
 	}
 	e := record.Entry{Records: records}
 	e.Time, e.Lag = f.clock.stampWaiting(term, waited, due)
+	if f.needsSecret(records) {
+		e.Secret = record.NewSecret()
+	}
 	f.prepare(&e)
 	return e.Append(dst)
+}
+
+// needsSecret reports whether an entry with the given records gets a secret. Every entry does once the log has reached
+// record.FormatSecrets, because any entry can let a waiting request run. So does the entry whose SQL raises the log to
+// that format. In both cases, all members understand the secret.
+func (f *FSM) needsSecret(records [][]byte) bool {
+	return f.format >= record.FormatSecrets || slices.ContainsFunc(records, func(rec []byte) bool {
+		r, _ := record.Unwrap(rec) // Apply reports any decoding error later.
+		return r.Format >= record.FormatSecrets
+	})
 }
 
 // prepare fills in two fields of a new entry. e.Stamp gets the hash of this node's results so far. e.Schedule
@@ -57,7 +71,7 @@ func (f *FSM) RepeatRehearsal(e *record.Entry) {
 	if len(e.Schedule) == 0 {
 		return
 	}
-	trial := record.Entry{Time: e.Time, Lag: e.Lag}
+	trial := record.Entry{Time: e.Time, Lag: e.Lag, Secret: e.Secret}
 	for _, rec := range e.Records {
 		r, _ := record.Unwrap(rec) // Apply reports any decoding error later.
 		if slices.ContainsFunc(e.Schedule, func(t record.Turn) bool { return t.Waiter == r.Waiter }) {

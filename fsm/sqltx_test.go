@@ -22,6 +22,7 @@ type sqlLog struct {
 	now     int64
 	format  uint64 // the record format of the requests; zero means the newest
 	limits  record.SQLLimits
+	luck    byte // selects the secrets of the next entries
 	waiters uint64
 	entries [][]byte
 	results [][][]byte
@@ -93,7 +94,7 @@ func (c *sqlCall) done() *record.Result {
 func (l *sqlLog) apply(records ...interface{ Append([]byte) []byte }) {
 	l.t.Helper()
 	e, _ := record.DecodeEntry(entry(l.now, records...))
-	l.f.Prepare(&e)
+	l.f.Prepare(&e, record.Secret{1, l.luck})
 	l.entries = append(l.entries, e.Append(nil))
 	results, err := l.f.Apply(uint64(len(l.entries)), 1, l.entries[len(l.entries)-1])
 	if err != nil {

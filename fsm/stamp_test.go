@@ -75,7 +75,7 @@ func TestStaleStampVoidsItsSchedule(t *testing.T) {
 	l := newSQLLog(t)
 	c := l.call(sqlExec("INSERT INTO t SELECT count(*) FROM t"), 1000)
 	stale := record.Entry{Time: l.now, Records: [][]byte{c.Append(nil)}}
-	l.f.Prepare(&stale)
+	l.f.Prepare(&stale, record.NewSecret())
 	l.do(sqlExec("INSERT INTO t VALUES(7)"))
 	l.entries = append(l.entries, stale.Append(nil))
 	if res := apply(t, l.f, uint64(len(l.entries)), stale.Append(nil)); res[0].Kind != record.KindQueued {

@@ -52,7 +52,7 @@ func (s *SQL) Begin(
 	}
 	t = &SQLTransaction{s: s, id: res.Transaction, owner: owner}
 	if mode == record.SQLImmediate {
-		t.advance(sqltx.Start(t.id), 0)
+		t.After = sqltx.Start(t.id)
 	}
 	return t, res.Offset, nil
 }
@@ -71,6 +71,8 @@ type SQLTransaction struct {
 	// the log nor this node has that statement. If After is zero, the request runs after the statements in
 	// the log.
 	After record.SQLPosition
+	// Salt belongs to the statement at After, if that statement was answered as a draft. Redo needs it.
+	Salt record.Secret
 	// MayDraft allows the next Exec to run its statements on this node and return their results before they are
 	// in the log. It has no effect unless After is set, and it must not be set when the client retries a
 	// request.
@@ -106,10 +108,10 @@ func IsSQLTransactionID(id string) bool {
 	return err == nil && n>>63 == 1
 }
 
-// advance updates t.After and t.Drafts after a statement.
-func (t *SQLTransaction) advance(to record.SQLPosition, drafts int) {
-	if !to.IsZero() {
-		t.After, t.Drafts = to, drafts
+// advance updates t.After, t.Salt and t.Drafts after a statement.
+func (t *SQLTransaction) advance(a *sqltx.Answer) {
+	if !a.Position.IsZero() {
+		t.After, t.Salt, t.Drafts = a.Position, a.Salt, a.Drafts
 	}
 }
 
@@ -154,7 +156,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 	} else if a.Ended {
 		t.abort(ctx)
 	}
-	t.advance(a.Position, a.Drafts)
+	t.advance(&a)
 	if a.Result.Fault != nil {
 		return a.Result, a.Result.Fault.At(a.Result.Offset)
 	}
@@ -191,13 +193,13 @@ func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []by
 
 // Redo writes a draft to the log. A draft is a statement whose result the client received before the statement
 // was replicated. The logged statement keeps that original result. x must be the argument of the original Exec
-// call, and t.After the position that the call set. All earlier drafts must already be in the log.
+// call, and t.After and t.Salt what the call set. All earlier drafts must already be in the log.
 func (t *SQLTransaction) Redo(ctx context.Context, x record.SQLExec, w *Write) (offset uint64, err error) {
 	op, data, err := t.encode(ctx, &x)
 	if err != nil {
 		return 0, err
 	}
-	draft := record.SQLDraft{SQLPosition: t.After, Op: op, Data: data}
+	draft := record.SQLDraft{SQLPosition: t.After, Op: op, Data: data, Salt: t.Salt}
 	w.progress = record.SQLProgress{After: t.After, Drafts: []record.SQLDraft{draft}}
 	res, err := t.propose(ctx, record.StepKeepAlive, nil, w)
 	return res.Offset, err

@@ -52,6 +52,22 @@ var storeMutations = []mutation{
 		by:     test("fsm", "TestRetryOfADraft"), says: "the draft has written",
 	},
 	{
+		name:   "salt-unchained",
+		breaks: "two runs of a step with the same position have the same random numbers",
+		file:   "fsm/sqltx/history.go",
+		old:    "		inputs = step.Salt.Append(inputs)\n",
+		new:    "",
+		by:     test("fsm", "TestSimultaneousRetryOfADraft"), says: "the rows are",
+	},
+	{
+		name:   "unsalted-steps",
+		breaks: "a snapshot does not predict the later random numbers of an open transaction",
+		file:   "fsm/sqltx/table.go",
+		old:    "derive(c, forSalt, t.id)",
+		new:    "record.Secret{}",
+		by:     test("fsm", "TestSnapshotDoesNotPredictRandomValues"), says: "and its copy",
+	},
+	{
 		name:   "dirty-read",
 		breaks: "an SQL transaction does not see the uncommitted changes of another",
 		file:   "fsm/sqltx/handle.go",

@@ -22,6 +22,7 @@ type Change struct {
 	Events []Event
 
 	SQLLimits SQLLimits // the limits of the current request
+	Secret    Secret    // see Entry.Secret
 
 	Examined uint64 // how many items the records have compared with a filter
 

@@ -282,3 +282,10 @@ const (
 	// waits for, and proposes a withdrawn request again. The leader may therefore withdraw those that nobody claims.
 	FormatClaims = 15
 )
+
+// Format 15 also makes the random numbers of SQL unpredictable.
+const (
+	// FormatSecrets is the format that adds Entry.Secret and SQLDraft.Salt. From this format on, the random numbers of
+	// a request derive from the secret of the entry in which the request runs.
+	FormatSecrets = 15
+)

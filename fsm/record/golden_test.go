@@ -163,6 +163,7 @@ func goldenSamples() map[string][]sample {
 		"selection-v1.golden":     selectionSamples(),
 		"plan-v1.golden":          planSamples(),
 		"stamp-v1.golden":         stampSamples(),
+		"secret-v1.golden":        secretSamples(),
 		"bounds-v1.golden":        boundsSamples(),
 		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),

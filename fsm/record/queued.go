@@ -18,8 +18,8 @@ type Queued struct {
 // SQLProgress accompanies a step of an SQL transaction and describes the transaction's earlier steps. It
 // may differ between retries of the same request.
 //
-// Layout, if After is set: After, number of drafts, then the position, op and data of each draft. Done
-// follows if it is set.
+// Layout, if After is set: After, number of drafts, then the position, op and data of each draft, and its
+// salt if the request has at least FormatSecrets. Done follows if it is set.
 type SQLProgress struct {
 	// Done is set only for a commit, and says how far the proposing node has run the transaction without
 	// exceeding a limit. It is the hash (SQLPosition.Chain) of the steps up to that point. If the
@@ -54,20 +54,31 @@ type SQLDraft struct {
 	SQLPosition
 	Op   SQLStepOp // StepExec, StepSavepoint, StepRelease or StepRollbackTo
 	Data []byte    // the same content as SQLStep.Data
+	// Salt is drawn by the node that has run the step, and is one input of the step's random numbers. It is zero if
+	// the transaction began before FormatSecrets. The client keeps it with the draft.
+	Salt Secret
 }
 
 // Append appends the encoded record to dst.
 func (q *Queued) Append(dst []byte) []byte {
 	dst = AppendUint(AppendUint(append(dst, byte(KindQueued)), q.Waiter), uint64(q.WaitMS))
-	return q.Progress.append(AppendBytes(dst, q.Record))
+	return q.Progress.append(AppendBytes(dst, q.Record), q.hasSalts())
 }
 
-func (p *SQLProgress) append(dst []byte) []byte {
+// hasSalts reports whether the format of the wrapped request encodes SQLDraft.Salt.
+func (q *Queued) hasSalts() bool {
+	return KindOf(q.Record) == KindVersioned && formatOfVersioned(q.Record) >= FormatSecrets
+}
+
+func (p *SQLProgress) append(dst []byte, salts bool) []byte {
 	if !p.After.IsZero() {
 		dst = AppendUint(p.After.append(dst), uint64(len(p.Drafts)))
 		for _, d := range p.Drafts {
 			dst = append(d.append(dst), byte(d.Op))
 			dst = AppendBytes(dst, d.Data)
+			if salts {
+				dst = d.Salt.Append(dst)
+			}
 		}
 	}
 	return p.Done.append(dst)
@@ -82,7 +93,7 @@ func (q *Queued) validate() error { return nil }
 func (q *Queued) size() int {
 	size := 2*overhead + len(q.Record)
 	for _, d := range q.Progress.Drafts {
-		size += overhead + len(d.Data)
+		size += overhead + len(d.Data) + len(d.Salt)
 	}
 	return size
 }
@@ -98,17 +109,17 @@ func DecodeQueued(rec []byte) (Queued, error) {
 	if KindOf(q.Record) != KindVersioned {
 		r.fail("kind of a queued record")
 	} else if r.Len() > 0 && formatOfVersioned(q.Record) >= FormatDrafts {
-		q.Progress = r.sqlProgress()
+		q.Progress = r.sqlProgress(q.hasSalts())
 	}
 	return q, r.Done("queued record")
 }
 
-func (r *Reader) sqlProgress() (p SQLProgress) {
+func (r *Reader) sqlProgress(salts bool) (p SQLProgress) {
 	ahead := *r
 	// No flag says whether p.After is present, so look ahead. If only one varint remains, that varint is
 	// p.Done. Any longer input begins with p.After.
 	if ahead.Uint("progress"); ahead.Len() > 0 {
-		p.After, p.Drafts = r.sqlDrafts()
+		p.After, p.Drafts = r.sqlDrafts(salts)
 	}
 	if r.Len() > 0 {
 		p.Done = Some(r.Uint("steps done"))
@@ -116,7 +127,7 @@ func (r *Reader) sqlProgress() (p SQLProgress) {
 	return p
 }
 
-func (r *Reader) sqlDrafts() (after SQLPosition, drafts []SQLDraft) {
+func (r *Reader) sqlDrafts(salts bool) (after SQLPosition, drafts []SQLDraft) {
 	if after = r.sqlPosition(); after.IsZero() {
 		r.fail("position")
 	}
@@ -124,6 +135,9 @@ func (r *Reader) sqlDrafts() (after SQLPosition, drafts []SQLDraft) {
 		d := SQLDraft{SQLPosition: r.sqlPosition(), Op: SQLStepOp(r.Byte("draft")), Data: r.Bytes("draft data")}
 		if d.Op > StepRollbackTo {
 			r.fail("draft")
+		}
+		if salts {
+			d.Salt = r.Secret("salt of a draft")
 		}
 		drafts = append(drafts, d)
 	}

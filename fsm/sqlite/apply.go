@@ -109,7 +109,8 @@ func emit(c *record.Change, res *record.Result, changes *record.SQLChanges) {
 }
 
 // Seed derives the random seed of a record from its position in the log, so that the same statement gets
-// different random numbers each time it runs.
+// different random numbers each time it runs. Anybody can compute the seed. Only the secret that accompanies it makes
+// the numbers unpredictable.
 func Seed(index, record uint64) uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:], index)

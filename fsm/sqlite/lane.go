@@ -35,7 +35,11 @@ type Step struct {
 	Depth  uint64           // the number of enclosing savepoints, for savepoint operations
 	Format uint64           // the record format under which the step runs
 	Time   int64            // the store's time in Unix ms
-	Seed   uint64           // the seed for the step's random numbers
+
+	// Seed and Secret determine the step's random numbers. Salt is the fresh input from which the secret was derived,
+	// and has no other effect.
+	Seed         uint64
+	Secret, Salt record.Secret
 
 	// Limits determines how much the step may cost before it is stopped (see Excess). It has no other
 	// effect on the result.

@@ -14,9 +14,9 @@ type operation struct {
 	rules    rules
 	counters counters // the connection's counters before the first statement
 	now      int64    // the store's time in Unix ms
-	seed     uint64   // the seed for the record's random numbers
-	shared   *budget  // a budget shared with other records, or nil
-	quota    *quota   // the step quota, or nil if there is none
+	seed     seed
+	shared   *budget // a budget shared with other records, or nil
+	quota    *quota  // the step quota, or nil if there is none
 	// approved is true if some node has already run the record within the cost limits, so that these limits
 	// are not enforced again.
 	approved bool
@@ -27,6 +27,20 @@ type operation struct {
 	temporary   bool
 	fingerprint uint64
 	control     string // the statement of writer.control; if it is set, all other fields are unused
+}
+
+// seed determines the random numbers of a record. Records that share a secret have different numbers.
+type seed struct {
+	secret record.Secret
+	number uint64
+}
+
+// secretUnder returns the secret, or the zero secret if the rules ignore it.
+func (s seed) secretUnder(rules rules) record.Secret {
+	if !rules.usesSecret {
+		return record.Secret{}
+	}
+	return s.secret
 }
 
 // exec runs a record. If a statement is refused, the record has no effect, and the fault says why. An error
@@ -118,9 +132,10 @@ func (w *writer) runAtomically(op operation, left *budget) (all execResult, err 
 // run runs the statements of a record.
 func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c := w.c
-	c.host.Now, c.host.Seed = op.now, op.seed
+	c.host.Now = op.now
+	c.host.Seed(op.seed.secretUnder(op.rules), op.seed.number)
 	if !op.rules.separateRandomness {
-		defer c.host.ShareGenerator(op.seed)()
+		defer c.host.ShareGenerator(op.seed.number)()
 	}
 	c.setCounters(op.counters)
 	if err := w.setRules(op); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestColumnNamesHaveNoHistory copies a view whose later columns SQLite names randomly. Only one of two stores
@@ -78,6 +79,71 @@ func TestRowIDsIgnoreTheWAL(t *testing.T) {
 		w.must(err)
 		if got, want := fmt.Sprint(row), "[201 99693491]"; got != want {
 			t.Errorf("with a cache of %d pages, the count and checksum of the row ids are %s, want %s", cachePages, got, want)
+		}
+	}
+}
+
+const drawValues = "SELECT random(), lower(hex(randomblob(11))), lower(hex(substr(randomblob(5000), -8)))"
+
+func drawn(res record.SQLResult) string {
+	row := res.Rows[0]
+	return fmt.Sprintf("%d %s %s", row[0].Int, row[1].Bytes, row[2].Bytes)
+}
+
+// TestRandomValuesNeverChange checks the values that records store. The expected values were computed without Go, from
+// the definitions of SplitMix64 and ChaCha8Rand. The last value lies beyond several changes of ChaCha8Rand's key.
+func TestRandomValuesNeverChange(t *testing.T) {
+	t.Parallel()
+	const (
+		splitMix = "7191089600892374487 1c663cf4d73c4c04022ab1 31b08821f9b63c6e"
+		chaCha   = "-3701417973940385808 d1d843203afbf0c1de45a8 844a627bee6be3eb"
+	)
+	secret := record.Secret{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
+	w := openTwin(t, "", false)
+	w.entry(1, "CREATE TABLE t(a)")
+	for _, c := range []struct {
+		format uint64
+		secret record.Secret
+		want   string
+	}{
+		{record.FormatSecrets, secret, chaCha},
+		{record.FormatSecrets - 1, secret, splitMix},
+		{record.FormatSecrets, record.Secret{}, splitMix},
+		{record.FormatSecrets, secret, chaCha},
+	} {
+		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(drawValues)}}}
+		all, f, err := w.w.exec(operation{x: &x, rules: rulesOf(c.format), seed: seed{c.secret, 7}})
+		if f != nil || err != nil {
+			t.Fatal(f, err)
+		}
+		if got := drawn(all.results[0]); got != c.want {
+			t.Errorf("format %d, secret %x: the values are %s, want %s", c.format, c.secret, got, c.want)
+		}
+		w.must(w.query(drawValues))
+	}
+}
+
+// TestQueriesDrawUnrelatedValues runs queries on a reader and on the writing connection. No value may repeat, or be the
+// successor of another value in SplitMix64.
+func TestQueriesDrawUnrelatedValues(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	w.entry(1, "CREATE TABLE t(a)")
+	r, err := w.Queries.view(true)
+	w.must(err)
+	defer r.Close()
+	q := &Query{SQLStatement: record.SQLStatement{SQL: []byte("SELECT random(), random()")}}
+	seen := map[int64]bool{}
+	for range 3 {
+		read, err := r.Query(t.Context(), q)
+		w.must(err)
+		inTransaction, err := (&session{w: w.w}).query(t.Context(), w.Queries, q, w.must)
+		w.must(err)
+		for _, row := range [][]record.SQLValue{read.Rows[0], inTransaction.Rows[0]} {
+			if seen[row[0].Int] || testenv.FollowsInSplitMix(uint64(row[0].Int), uint64(row[1].Int)) {
+				t.Errorf("a query has drawn %d and %d", row[0].Int, row[1].Int)
+			}
+			seen[row[0].Int] = true
 		}
 	}
 }

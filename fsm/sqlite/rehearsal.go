@@ -26,6 +26,7 @@ type Request struct {
 	Doomed  bool     // true if a non-SQL operation of the same record.Tx is expected to fail
 	Format  uint64
 	Seed    uint64
+	Secret  record.Secret // the secret of the entry
 }
 
 // Rehearse starts a trial run of the SQL for the next entry. The parameter now is the store's time at that
@@ -82,7 +83,7 @@ func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 		if err != nil {
 			return 0, err
 		}
-		_, f, err := runner.run(&x, rulesOf(r.Format), h.now, runner.nextSeed())
+		_, f, err := runner.run(&x, rulesOf(r.Format), h.now, seed{r.Secret, runner.nextSeed()})
 		if err != nil {
 			return 0, err
 		}

@@ -40,6 +40,7 @@ type rules struct {
 	resetsViews        bool // Each statement finds the views as if they had never been used.
 	keepsEstimates     bool // CREATE INDEX changes a row estimate only if it runs.
 	undoesStatistics   bool // Undoing an ANALYZE also unloads its statistics.
+	usesSecret         bool // Random numbers derive from a secret.
 	current            bool // No newer format changes the behavior of records.
 }
 
@@ -80,6 +81,7 @@ func rulesOf(format uint64) rules {
 		resetsViews:        format >= record.FormatUnusedViews,
 		keepsEstimates:     format >= record.FormatKeptEstimates,
 		undoesStatistics:   format >= record.FormatUndoneStatistics,
+		usesSecret:         format >= record.FormatSecrets,
 		current:            format >= record.FormatVersioned,
 	}
 }

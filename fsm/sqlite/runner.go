@@ -39,7 +39,7 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 		*r.declined = true
 		return record.Result{Kind: x.Kind(), Offset: c.Offset, Fault: errSlow}, nil
 	}
-	return r.s.stage(c, index, rec, r.quota, func(seed uint64) (record.Result, *record.SQLChanges, error) {
+	return r.s.stage(c, index, rec, r.quota, func(number uint64) (record.Result, *record.SQLChanges, error) {
 		switch {
 		case r.joined:
 			return r.nextOutcome()
@@ -48,15 +48,15 @@ func (r *Runner) Exec(c *record.Change, index uint64, rec []byte) (record.Result
 			return record.Result{Kind: x.Kind(), Fault: busy}, nil, nil
 		}
 		if r.approved {
-			seed = r.nextSeed()
+			number = r.nextSeed()
 		}
-		all, f, err := r.run(&x, rulesOf(c.Format), c.Time, seed)
+		all, f, err := r.run(&x, rulesOf(c.Format), c.Time, seed{c.Secret, number})
 		return all.result(&x, f), all.changes, err
 	})
 }
 
 // run runs a record on the writer.
-func (r *Runner) run(x *record.SQLExec, rules rules, now int64, seed uint64) (execResult, *fault.Error, error) {
+func (r *Runner) run(x *record.SQLExec, rules rules, now int64, seed seed) (execResult, *fault.Error, error) {
 	all, f, err := r.s.w.exec(operation{
 		x: x, rules: rules, now: now, seed: seed,
 		shared: r.shared, quota: r.quota, counters: r.counters, approved: r.approved,

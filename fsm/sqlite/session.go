@@ -112,7 +112,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	}
 	keys := s.w.keys.keySettings
 	all, f, err := s.w.exec(operation{
-		x: &x, rules: step.rules(), now: step.Time, seed: step.Seed, limits: step.Limits,
+		x: &x, rules: step.rules(), now: step.Time, seed: seed{step.Secret, step.Seed}, limits: step.Limits,
 		counters: s.counters, shared: s.shared, open: s.shared == nil, approved: s.approved,
 	})
 	res := all.result(&x, f)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -153,7 +152,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	}
 	c.scratch.unlimited = left.lifted && c.scratch.path != ""
 	defer func() { c.scratch.unlimited = false }()
-	c.host.Seed = rand.Uint64()
+	c.host.SeedFromSystem()
 	// Keep the authorizer active, because table-valued pragma functions are compiled only when they run.
 	c.authorizer.begin("")
 	defer c.authorizer.end()

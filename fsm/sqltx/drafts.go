@@ -72,11 +72,11 @@ func (t *transaction) continuesAt(after record.SQLPosition, now int64) bool {
 	return t.inDraftWindow(now) && t.tip().SQLPosition == after
 }
 
-// draft starts running a step on this node without logging it, and returns the step's position. ok is false
+// draft starts running a step on this node without logging it, and returns the step. ok is false
 // if the step has to go through the log instead. It is called with Table.mu held.
 func (t *transaction) draft(
 	op record.SQLStepOp, data []byte, now int64, limits record.SQLLimits,
-) (_ record.SQLPosition, ok bool) {
+) (_ record.SQLDraft, ok bool) {
 	d, tip, took := t.drafts, t.tip(), t.lane.Progress().Took
 	if len(d.steps) == 0 {
 		d.took = took
@@ -90,17 +90,19 @@ func (t *transaction) draft(
 	// the limits are lifted for the whole transaction.
 	ownLimits := limits.Lifted() && !t.limits.Lifted()
 	if full || committing || ownLimits || !tip.hasRoom(data) {
-		return record.SQLPosition{}, false
+		return record.SQLDraft{}, false
 	}
-	next, refused := tip.next(op, data, t.stepFormat(record.FormatDrafts), max(now, t.active, tip.Time))
-	if refused != nil || !t.livesAt(next.step.Time) {
-		return record.SQLPosition{}, false
+	now = max(now, t.active, tip.Time)
+	next, refused := tip.next(op, data, t.stepFormat(record.FormatDrafts), now, record.NewSecret())
+	if refused != nil || !t.livesAt(now) {
+		return record.SQLDraft{}, false
 	}
-	d.steps = append(d.steps, record.SQLDraft{SQLPosition: next.head.SQLPosition, Op: op, Data: data})
+	draft := record.SQLDraft{SQLPosition: next.head.SQLPosition, Op: op, Data: data, Salt: next.step.Salt}
+	d.steps = append(d.steps, draft)
 	d.head = next.head
 	next.step.Limits = t.stepLimits(limits)
 	t.lane.Add(next.step)
-	return next.head.SQLPosition, true
+	return draft, true
 }
 
 func (t *transaction) livesAt(time int64) bool {
@@ -153,7 +155,7 @@ func (tb *Table) adopt(t *transaction, r *request) error {
 		if d.Step != t.Step+1 || !t.hasRoom(d.Data) || !t.livesAt(d.Time) {
 			continue
 		}
-		next, refused := t.next(d.Op, bytes.Clone(d.Data), t.stepFormat(r.Format), d.Time)
+		next, refused := t.next(d.Op, bytes.Clone(d.Data), t.stepFormat(r.Format), d.Time, d.Salt)
 		if refused != nil || next.head.SQLPosition != d.SQLPosition {
 			return nil
 		}

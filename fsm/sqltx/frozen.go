@@ -19,7 +19,7 @@ import (
 //	request:     deadline, number of waiters, the waiters, record
 //
 // From record.FormatSQLLimits on, a transaction ends with its limits and its extended lifetime, and a step ends with
-// its limits.
+// its limits. From record.FormatSecrets on, the transaction's secret and the step's salt follow these fields.
 const (
 	blockTransaction = 64
 	blockSteps       = 65
@@ -96,6 +96,9 @@ func (t *transaction) encode(emit func(block []byte) error) error {
 	if t.format >= record.FormatSQLLimits {
 		b = record.AppendUint(t.limits.Append(b), uint64(t.extendedMS))
 	}
+	if t.format >= record.FormatSecrets {
+		b = t.secret.Append(b)
+	}
 	err := emit(b)
 	for steps := t.steps; len(steps) > 0 && err == nil; err = emit(b) {
 		for b = append(b[:0], blockSteps); len(steps) > 0 && len(b) < blockBytes; steps = steps[1:] {
@@ -104,6 +107,9 @@ func (t *transaction) encode(emit func(block []byte) error) error {
 			b = record.AppendBytes(record.AppendUint(b, uint64(s.Time)), s.Exec)
 			if s.Format >= record.FormatSQLLimits {
 				b = s.Limits.Append(b)
+			}
+			if s.Format >= record.FormatSecrets {
+				b = s.Salt.Append(b)
 			}
 		}
 	}
@@ -165,7 +171,7 @@ func (x *Restore) Add(block []byte) error {
 
 func (x *Restore) addTransaction(r *record.Reader) error {
 	t := &transaction{
-		history: newHistory(r.Uint("id")), owner: r.Bytes("owner"),
+		history: newHistory(r.Uint("id"), record.Secret{}), owner: r.Bytes("owner"),
 		mode: record.SQLMode(r.Uint("mode")), timeoutMS: r.Time("timeout"),
 		began: r.Time("begin"), active: r.Time("last step"), activity: r.Uint("activity"),
 		readAt: r.Uint("entry read"), outdated: r.Uint("outdated") != 0, lockedAt: r.Uint("entry locked"),
@@ -178,6 +184,9 @@ func (x *Restore) addTransaction(r *record.Reader) error {
 	}
 	if t.format >= record.FormatSQLLimits {
 		t.limits, t.extendedMS = r.SQLLimits(), r.Time("lifetime")
+	}
+	if t.format >= record.FormatSecrets {
+		t.secret = r.Secret("secret")
 	}
 	if t.lockedAt != 0 {
 		if x.holder != nil {
@@ -200,6 +209,9 @@ func (t *transaction) readSteps(r *record.Reader) error {
 		}
 		if step.Format >= record.FormatSQLLimits {
 			step.Limits = r.SQLLimits()
+		}
+		if step.Format >= record.FormatSecrets {
+			step.Salt = r.Secret("salt")
 		}
 		t.restoreStep(step)
 	}

@@ -123,6 +123,7 @@ func (h Handle) Done(withDrafts bool) record.Optional {
 type Answer struct {
 	Result   record.Result      // Result.Fault is set if the statements were refused
 	Position record.SQLPosition // zero if the transaction does not hold the lock
+	Salt     record.Secret      // zero unless the step is a draft; see record.SQLDraft
 	Drafts   int                // how many steps, including this one, might not be in the log yet
 	Ended    bool               // the step has rolled the transaction back
 	// Exceeded is true if the transaction has exceeded a cost limit on this node. Another node might stay
@@ -195,10 +196,10 @@ func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPositi
 func (h Handle) Draft(
 	ctx context.Context, after record.SQLPosition, op record.SQLStepOp, data []byte, now int64,
 ) (a Answer, ok bool) {
-	var at record.SQLPosition
+	var draft record.SQLDraft
 	var count int
 	lane := h.continueAt(after, now, func(t *transaction) {
-		at, ok = t.draft(op, data, now, h.DraftLimits)
+		draft, ok = t.draft(op, data, now, h.DraftLimits)
 		count = len(t.drafts.steps)
 	})
 	if !ok {
@@ -208,12 +209,12 @@ func (h Handle) Draft(
 	// other nodes start running it too.
 	ctx, cancel := context.WithTimeout(ctx, sqlite.LongStep)
 	defer cancel()
-	o, err := lane.Outcome(ctx, at.Step)
+	o, err := lane.Outcome(ctx, draft.Step)
 	if err != nil {
 		return a, false
 	}
-	a = newAnswer(o, at, 0)
-	a.Drafts = count
+	a = newAnswer(o, draft.SQLPosition, 0)
+	a.Salt, a.Drafts = draft.Salt, count
 	return a, true
 }
 

@@ -27,6 +27,7 @@ func Start(id uint64) record.SQLPosition { return record.SQLPosition{Chain: id} 
 type head struct {
 	record.SQLPosition
 	id         uint64
+	secret     record.Secret // zero if the transaction began before record.FormatSecrets; see secrets.go
 	savepoints []string
 	bytes      int // the total size of the steps so far
 }
@@ -41,9 +42,14 @@ type link struct {
 func (h *head) hasRoom(data []byte) bool { return h.Step < MaxSteps && h.bytes+len(data) <= maxBytes }
 
 // next builds the step that follows h, without changing h. data is the Data field of a record.SQLStep, and
-// is retained.
-func (h *head) next(op record.SQLStepOp, data []byte, format uint64, time int64) (l link, refused *fault.Error) {
+// is retained. salt is ignored unless the transaction has a secret.
+func (h *head) next(
+	op record.SQLStepOp, data []byte, format uint64, time int64, salt record.Secret,
+) (l link, refused *fault.Error) {
 	step, savepoints := sqlite.Step{Op: op, Format: format, Time: time}, h.savepoints
+	if !h.secret.IsZero() {
+		step.Salt = salt
+	}
 	switch op {
 	case record.StepExec:
 		step.Exec = data
@@ -57,14 +63,20 @@ func (h *head) next(op record.SQLStepOp, data []byte, format uint64, time int64)
 
 // link assigns step its random seed, and computes the state of the transaction after it.
 func (h *head) link(step sqlite.Step) link {
-	step.Seed = sqlite.Seed(h.id, h.Step)
 	inputs := []byte{byte(step.Op)}
 	for _, n := range [...]uint64{step.Depth, step.Format, uint64(step.Time)} {
 		inputs = record.AppendUint(inputs, n)
 	}
+	if !step.Salt.IsZero() {
+		inputs = step.Salt.Append(inputs)
+	}
 	after := *h
 	after.Step, after.Time, after.Chain = h.Step+1, step.Time, record.Chain(h.Chain, inputs, step.Exec)
 	after.bytes += len(step.Exec)
+	step.Seed = sqlite.Seed(h.id, h.Step)
+	if !h.secret.IsZero() {
+		step.Seed, step.Secret = after.Chain, h.secret.Derive(step.Salt[:])
+	}
 	return link{step, after}
 }
 
@@ -98,7 +110,9 @@ type history struct {
 	chains []uint64 // chains holds, for each step, the hash of all steps up to and including it.
 }
 
-func newHistory(id uint64) history { return history{head: head{SQLPosition: Start(id), id: id}} }
+func newHistory(id uint64, secret record.Secret) history {
+	return history{head: head{SQLPosition: Start(id), id: id, secret: secret}}
+}
 
 func (h *history) append(l link) {
 	h.head = l.head
@@ -112,7 +126,7 @@ func (h *history) restoreStep(step sqlite.Step) { h.append(h.link(step)) }
 // keepSavepointsOnly resets the history to one step for each open savepoint. It is used for transactions
 // that have not written yet.
 func (h *history) keepSavepointsOnly(savepoints []string) {
-	*h = newHistory(h.id)
+	*h = newHistory(h.id, h.secret)
 	h.savepoints = savepoints
 	for depth := range savepoints {
 		h.restoreStep(sqlite.Step{Op: record.StepSavepoint, Depth: uint64(depth)})

@@ -52,7 +52,7 @@ func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (sch
 		doomed, undo := forecast(r.Operation)
 		verdict := rehearsal.Run(&sqlite.Request{
 			Records: statements, InTx: record.KindOf(r.Operation) == record.KindTx, Doomed: doomed,
-			Format: r.scheduledFormat(), Seed: r.seed(e.Stamp.Index),
+			Format: r.scheduledFormat(), Seed: r.seed(e.Stamp.Index), Secret: e.Secret,
 		})
 		if verdict != record.VerdictKept {
 			undo()

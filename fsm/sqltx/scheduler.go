@@ -9,6 +9,7 @@
 //	queue.go        the requests that wait
 //	table.go        the transactions
 //	history.go      the steps of a transaction
+//	secrets.go      the inputs of the steps' random numbers
 //	drafts.go       steps that a node runs before they are in the log
 //	handle.go       the results and queries of a transaction, on the node that serves its client
 //	limits.go       the timeouts that clients set

@@ -119,7 +119,7 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 		return res, nil
 	}
 	t := &transaction{
-		history: newHistory(tb.newID(c, index)), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
+		history: tb.beginHistory(c, index, c.Format), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
 		began: c.Time, active: c.Time, format: fixedFormat(c.Format), limits: c.SQLLimits,
 	}
 	tb.mu.Lock()
@@ -138,7 +138,7 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 // beginSlow gives the lock to a request whose SQL runs in the background.
 func (tb *Table) beginSlow(c *record.Change, index uint64, r *request, format uint64) error {
 	statements, err := r.statements()
-	t := &transaction{history: newHistory(tb.newID(c, index)), request: r, format: fixedFormat(format)}
+	t := &transaction{history: tb.beginHistory(c, index, format), request: r, format: fixedFormat(format)}
 	for _, rec := range statements {
 		t.restoreStep(sqlite.Step{Exec: rec, Format: format, Time: c.Time, Limits: r.SQLLimits})
 	}
@@ -232,7 +232,7 @@ func (tb *Table) proceed(
 			return 0, refused, nil
 		}
 	}
-	next, refused := t.next(step.Op, bytes.Clone(step.Data), t.stepFormat(c.Format), c.Time)
+	next, refused := t.next(step.Op, bytes.Clone(step.Data), t.stepFormat(c.Format), c.Time, derive(c, forSalt, t.id))
 	switch {
 	case refused != nil:
 		return 0, refused, nil

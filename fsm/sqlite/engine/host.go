@@ -19,7 +19,6 @@ import (
 // that order. Like its connection, a Host is used by one goroutine at a time. It must not be copied after Install.
 type Host struct {
 	Now   int64  // time of day in Unix ms
-	Seed  uint64 // state of the random number generator
 	Draws uint64 // how many random numbers statements have drawn
 	IOErr error  // the first I/O error on any file; see hookFiles
 	Meter Meter  // counts the work of SQL functions
@@ -45,6 +44,7 @@ type Host struct {
 	// MayAccess, unless it is nil, is called before every read and write. Returning false interrupts the statement.
 	MayAccess func(bytes int, write bool) bool
 
+	generator     generator
 	limits        Limits
 	env           *sqlite3.ExtEnv
 	db            int32        // address of the connection in the engine's memory

@@ -2,8 +2,12 @@ package engine
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/binary"
+	mathrand "math/rand/v2"
 	"runtime"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 // SQLite has one random number generator for three purposes, which must not share any state:
@@ -68,14 +72,64 @@ func (h *Host) engineRandom(seed uint64) uint32 {
 	return h.get32(uint32(out))
 }
 
-// random returns a random number (SplitMix64).
-func (h *Host) random() uint64 {
-	h.Draws++
-	h.Seed += 0x9e3779b97f4a7c15
-	z := h.Seed
+// Seed determines the random numbers of the following statements. With a secret, they come from ChaCha8Rand
+// (https://c2sp.org/chacha8rand), whose key is the SHA-256 of the secret and of number in little endian. Records before
+// record.FormatSecrets have no secret, and get the predictable numbers of SplitMix64. Neither sequence may change.
+func (h *Host) Seed(secret record.Secret, number uint64) {
+	g := &h.generator
+	g.secret, g.number, g.state = secret, number, unkeyed
+	if secret.IsZero() {
+		g.state = predictable
+	}
+}
+
+// SeedFromSystem gives the following statements random numbers that no other node can compute. It is meant for queries.
+func (h *Host) SeedFromSystem() { h.generator.state = unseeded }
+
+// generator is the source of random(), randomblob() and random row ids. Most statements draw no number, so it computes
+// its key only at the first draw.
+type generator struct {
+	state  generatorState
+	secret record.Secret
+	number uint64
+	stream mathrand.ChaCha8
+}
+
+type generatorState uint8
+
+const (
+	predictable generatorState = iota // number is the state of SplitMix64
+	unseeded                          // the secret has yet to be drawn
+	unkeyed                           // the stream has yet to get its key
+	keyed
+)
+
+func (g *generator) next() uint64 {
+	if g.state == predictable {
+		return g.splitMix()
+	}
+	if g.state == unseeded {
+		g.secret = record.NewSecret()
+	}
+	if g.state != keyed {
+		g.stream.Seed(sha256.Sum256(binary.LittleEndian.AppendUint64(g.secret.Append(nil), g.number)))
+		g.state = keyed
+	}
+	return g.stream.Uint64()
+}
+
+func (g *generator) splitMix() uint64 {
+	g.number += 0x9e3779b97f4a7c15
+	z := g.number
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	return z ^ z>>31
+}
+
+// random returns the next number of the generator.
+func (h *Host) random() uint64 {
+	h.Draws++
+	return h.generator.next()
 }
 
 func (h *Host) fill(b []byte) {
