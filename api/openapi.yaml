@@ -2412,6 +2412,7 @@ paths:
         | pattern of `LIKE` or `GLOB` | 1,000 bytes |
         | depth of an expression | 1,000 |
         | terms of a compound `SELECT` | 500 |
+        | rows that a request returns, with 16 bytes for each value besides its text or blob | 8 MiB |
         | names of the returned columns, or of the changed tables | 60 MiB |
         | statements in a script | 1,048,576 |
         | concurrent NDJSON queries per node that exceed the usual row limit | 16 |

@@ -105,7 +105,7 @@ func TestSQLTransactionEnds(t *testing.T) {
 			tx.exec("INSERT OR ROLLBACK INTO t VALUES (1)").has(t, 400, "SQLITE_CONSTRAINT_UNIQUE")
 		},
 		"limit": func(tx sqlTx) {
-			tx.exec("INSERT INTO t SELECT value FROM generate_series(2, 20000) RETURNING a").has(t, 400, "SQLITE_TOOBIG")
+			tx.exec("INSERT INTO t SELECT value FROM generate_series(2, 6) RETURNING zeroblob(2000000)").has(t, 400, "SQLITE_TOOBIG")
 		},
 		"limit of a query": func(tx sqlTx) { tx.query("SELECT * FROM generate_series(1, 20000)").has(t, 400, "SQLITE_TOOBIG") },
 		"deferred key": func(tx sqlTx) {

@@ -25,7 +25,7 @@ func flaws() []flaw {
 		{sql: "UPDATE OR ROLLBACK accounts SET id = 0", code: "SQLITE_CONSTRAINT_UNIQUE", ends: true},
 		{sql: "UPDATE accounts SET list = zeroblob(3000000)", code: "SQLITE_TOOBIG", ends: true},
 		{
-			sql:  "INSERT INTO sorted (place) SELECT * FROM generate_series(0, 10000) RETURNING place",
+			sql:  "INSERT INTO sorted (place) SELECT * FROM generate_series(1, 5) RETURNING zeroblob(2000000)",
 			code: "SQLITE_TOOBIG", ends: true,
 		},
 	}

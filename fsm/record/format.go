@@ -289,3 +289,10 @@ const (
 	// a request derive from the secret of the entry in which the request runs.
 	FormatSecrets = 15
 )
+
+// Format 15 also lets SQL writes return more rows.
+const (
+	// FormatLargeResults is the format from which only the size of the rows that a write returns is limited, and not
+	// their number.
+	FormatLargeResults = 15
+)

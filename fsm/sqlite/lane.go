@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxLaneResults is the total size of the results that a lane retains for clients that retry a request.
-	maxLaneResults = 4 * maxRowBytes
+	maxLaneResults = 2 * maxReturnedBytes
 	// LongStep is the duration above which SQL counts as slow. Slow SQL should run in the background, so
 	// that it does not delay the following log entries.
 	LongStep = 20 * time.Millisecond

@@ -30,9 +30,6 @@ const (
 	// is necessary whenever SQLite rolls back the whole transaction. Beyond this limit, the entry's
 	// remaining records are refused if they are older than record.FormatScheduled.
 	maxRepeated = maxSteps / 5
-	// maxRows and maxRowBytes limit what the statements of a record return.
-	maxRows     = 10_000
-	maxRowBytes = 4 << 20
 	// maxNameBytes limits the total size of the column names that a record returns, and of the table names
 	// in an event. It is below the event log's maximum record size.
 	maxNameBytes = 60 << 20
@@ -53,10 +50,8 @@ type budget struct {
 	context.Context
 	checks      int // how many more times Err can be called before it interrupts the statement
 	steps       int
-	rows        int
-	bytes       int
+	result      resultBudget
 	names       int          // the remaining bytes for column names
-	perValue    int          // the extra bytes charged for each value in a row
 	checkGrowth func() error // returns an error if a write has grown the tables too much
 	growthErr   error        // the error of checkGrowth
 
@@ -77,7 +72,8 @@ type budget struct {
 func newBudget() *budget {
 	return &budget{
 		Context: context.Background(),
-		checks:  maxSteps/progressSteps + 1, steps: maxSteps, rows: maxRows, bytes: maxRowBytes, names: maxNameBytes,
+		checks:  maxSteps/progressSteps + 1, steps: maxSteps, names: maxNameBytes,
+		result: resultBudget{limit: smallResult()},
 	}
 }
 
@@ -152,19 +148,6 @@ func (b *budget) Err() error {
 func (b *budget) spend(steps int) error {
 	if b.steps -= steps; b.steps < 0 {
 		return errSteps
-	}
-	return nil
-}
-
-// addRow charges the budget for one result row of the given size.
-func (b *budget) addRow(bytes int) error {
-	b.rows--
-	b.bytes -= bytes
-	switch {
-	case b.rows < 0:
-		return refuseAs(sqlite3.TOOBIG, "more than %d rows are returned", maxRows)
-	case b.bytes < 0:
-		return refuseAs(sqlite3.TOOBIG, "more than %d MiB are returned", maxRowBytes>>20)
 	}
 	return nil
 }

@@ -60,6 +60,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		left = w.recordBudget(op.rules)
 	}
 	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.growth.check, op.quota, &w.c.host
+	left.result.limit = resultOfWrite(op.rules)
 	if op.approved {
 		left.lift()
 	}
@@ -103,6 +104,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	op.shared, op.quota = nil, nil // If the record has to be repeated, it gets a fresh budget.
 	op.approved = op.rules.scheduled
 	op.cost = before.steps - left.steps
+	results.returned = left.result.bytes - before.result.bytes
 	op.fingerprint = results.fingerprint(&op)
 	w.done = append(w.done, op)
 	return results, nil, nil

@@ -15,13 +15,6 @@ import (
 // take long if its values are large. The first unpinnedTime counts in full, so that short queries need no measurement.
 const QueryTime, unpinnedTime = 10 * time.Second, time.Second
 
-// maxLargeBytes limits the size of the result when Query.Large is set. Each value counts for an extra
-// largeValueBytes, to cover its overhead in memory.
-const (
-	maxLargeBytes   = 64 << 20
-	largeValueBytes = 48
-)
-
 // Query is a read-only statement whose rows are collected in memory.
 type Query struct {
 	record.SQLStatement
@@ -37,15 +30,15 @@ func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error
 	return r.Query(ctx, q)
 }
 
-// Query runs a read-only statement and returns its rows. It has the same limits as a write,
-// and is canceled with ctx. A refusal is a *fault.Error; other errors are local failures.
+// Query runs a read-only statement and returns its rows. It is canceled with ctx. A
+// refusal is a *fault.Error; other errors are local failures.
 func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
 	if err := r.loadSchema(); err != nil {
 		return res, err
 	}
 	left, tooLarge := queryBudget(ctx), errResultTooLarge
 	if q.Large {
-		left.rows, left.bytes, left.perValue = maxLargeBytes, maxLargeBytes, largeValueBytes
+		left.result.limit = largeResult()
 		tooLarge = errTransactionResultTooLarge
 	}
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
@@ -55,7 +48,7 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 		_, res.Types = s.columns()
 		return err
 	})
-	if left.rows < 0 || left.bytes < 0 {
+	if left.result.excess() != nil {
 		err = tooLarge
 	}
 	return res, r.explain(left, err)

@@ -123,17 +123,23 @@ func TestBudget(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a)"))
 	const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) "
-	for _, tc := range []struct{ sql, want string }{
-		{"INSERT INTO t " + spin, "the statement takes too long: more than 100 million steps"},
-		{endless + "SELECT i FROM n", "more than 10000 rows are returned"},
-		{endless + "SELECT zeroblob(1000000) FROM n", "more than 4 MiB are returned"},
+	for _, tc := range []struct {
+		format    uint64
+		sql, want string
+	}{
+		{record.Format, "INSERT INTO t " + spin, "the statement takes too long: more than 100 million steps"},
+		{record.FormatLargeResults - 1, endless + "SELECT i FROM n", "more than 10000 rows are returned"},
+		{record.FormatLargeResults - 1, endless + "SELECT zeroblob(1000000) FROM n", "more than 4 MiB are returned"},
+		{record.Format, endless + "SELECT i FROM n", "more than 8 MiB are returned"},
+		{record.Format, endless + "SELECT zeroblob(1000000) FROM n", "more than 8 MiB are returned"},
 	} {
+		r.format = tc.format
 		res := r.apply(sql("INSERT INTO t VALUES (1)"), sql(tc.sql), sql("INSERT INTO t VALUES (2)"))
 		if f := res[1].Fault; f == nil || f.Message != tc.want || res[0].Fault != nil || res[2].Fault != nil {
 			t.Errorf("%s: %+v", tc.sql, res)
 		}
 	}
-	if got := r.rows("SELECT count(*), sum(a) FROM t"); got != "6|9" {
+	if got := r.rows("SELECT count(*), sum(a) FROM t"); got != "10|15" {
 		t.Errorf("got %s", got)
 	}
 }

@@ -7,16 +7,21 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
+// maxScheduledBytes is the size of results after which an entry takes no further request. Every node holds several
+// copies of the results of an entry, and the leader sends them to a follower in one message.
+const maxScheduledBytes = 4 << 20
+
 // Rehearsal is a trial run, on the leader, of SQL requests that are not in the log yet. It finds out which
 // requests are quick enough to run within apply. It borrows the writing connection between two entries, and
 // End rolls back all of its changes.
 type Rehearsal struct {
-	s     *Store
-	now   int64 // the store's time of the entry
-	began time.Time
-	steps int
-	slow  bool // true if a request was stopped as too slow
-	lost  bool // the connection has to be replaced
+	s        *Store
+	now      int64 // the store's time of the entry
+	began    time.Time
+	steps    int
+	returned int  // the size of the rows that the requests have returned
+	slow     bool // true if a request was stopped as too slow
+	lost     bool // the connection has to be replaced
 }
 
 // Request is the SQL of one request.
@@ -41,11 +46,12 @@ func (s *Store) Rehearse(now int64) (*Rehearsal, error) {
 }
 
 // Full reports whether the trial run can take no more requests, because a request was slow, the entry
-// already has about 10 ms of work, or the schema has changed. After a schema change, any rollback makes
-// SQLite reload the schema and its statistics. The trial run and apply might do so at different requests,
-// so later measurements would be unreliable.
+// already has about 10 ms of work or maxScheduledBytes of results, or the schema has changed. After a schema
+// change, any rollback makes SQLite reload the schema and its statistics. The trial run and apply might do so at
+// different requests, so later measurements would be unreliable.
 func (h *Rehearsal) Full() bool {
-	return h.slow || h.s.w.schema || h.steps > quickSteps || time.Since(h.began) > h.s.cfg.RehearsalTime/2
+	busy := h.steps > quickSteps || time.Since(h.began) > h.s.cfg.RehearsalTime/2
+	return h.slow || busy || h.returned > maxScheduledBytes || h.s.w.schema
 }
 
 // Run executes r on trial, and returns whether it has succeeded, was refused, or is slow. A request also
@@ -83,13 +89,14 @@ func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 		if err != nil {
 			return 0, err
 		}
-		_, f, err := runner.run(&x, rulesOf(r.Format), h.now, seed{r.Secret, runner.nextSeed()})
+		all, f, err := runner.run(&x, rulesOf(r.Format), h.now, seed{r.Secret, runner.nextSeed()})
 		if err != nil {
 			return 0, err
 		}
 		if exceedsCost(f) {
 			return 0, errSlow
 		}
+		h.returned += all.returned
 		refused = f != nil
 	}
 	switch {

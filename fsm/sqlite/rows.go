@@ -8,9 +8,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// valueBytes is what each value counts towards the size of a result, in addition to the content of a text or a blob.
-const valueBytes = 8
-
 // bindAll binds all parameters of a statement.
 func (s *statement) bindAll(params []record.SQLValue) error {
 	if err := checkParams(s.params, len(params)); err != nil {
@@ -71,7 +68,7 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 		row := make([]record.SQLValue, n)
 		content, err := c.readRow(s, row, nil)
 		if err == nil {
-			err = left.addRow(len(content) + n*(valueBytes+left.perValue))
+			err = left.result.addRow(n, len(content))
 		}
 		if err != nil {
 			return res, err

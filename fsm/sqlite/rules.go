@@ -41,6 +41,7 @@ type rules struct {
 	keepsEstimates     bool // CREATE INDEX changes a row estimate only if it runs.
 	undoesStatistics   bool // Undoing an ANALYZE also unloads its statistics.
 	usesSecret         bool // Random numbers derive from a secret.
+	largeResults       bool // Only the size of the returned rows is limited.
 	current            bool // No newer format changes the behavior of records.
 }
 
@@ -82,6 +83,7 @@ func rulesOf(format uint64) rules {
 		keepsEstimates:     format >= record.FormatKeptEstimates,
 		undoesStatistics:   format >= record.FormatUndoneStatistics,
 		usesSecret:         format >= record.FormatSecrets,
+		largeResults:       format >= record.FormatLargeResults,
 		current:            format >= record.FormatVersioned,
 	}
 }

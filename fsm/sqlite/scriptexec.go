@@ -13,6 +13,7 @@ const maxResults = 1024
 type execResult struct {
 	total    record.SQLTotal
 	results  []record.SQLResult
+	returned int                // the size of the returned rows, as a resultBudget counts it
 	changes  *record.SQLChanges // nil unless they are captured
 	counters counters           // the connection's counters after the last statement
 }

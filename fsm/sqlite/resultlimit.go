@@ -1,0 +1,65 @@
+package sqlite
+
+import (
+	"math"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// These constants limit the rows that are collected in memory. The limits of writes determine what a record returns on
+// every node, so they must not change.
+const (
+	maxRows          = 10_000
+	maxRowBytes      = 4 << 20
+	maxReturnedBytes = 8 << 20
+	maxLargeBytes    = 64 << 20
+)
+
+// resultLimit limits the rows of a query, or of all statements of a request.
+type resultLimit struct {
+	rows, bytes int
+	// perValue is what each value counts in addition to the content of a text or a blob. It bounds the number of
+	// values, each of which takes 48 bytes of memory.
+	perValue int
+}
+
+// smallResult returns the limit of a query, and of a write before record.FormatLargeResults.
+func smallResult() resultLimit { return resultLimit{rows: maxRows, bytes: maxRowBytes, perValue: 8} }
+
+// largeResult returns the limit of a query for which Query.Large is set.
+func largeResult() resultLimit {
+	return resultLimit{rows: math.MaxInt, bytes: maxLargeBytes, perValue: 56}
+}
+
+// resultOfWrite returns the limit of a write. Every node collects that result, so a large result may have no more values
+// than a small one. It then takes at most 36 MiB of memory, which is the case if each row consists of one number.
+func resultOfWrite(rules rules) resultLimit {
+	if !rules.largeResults {
+		return smallResult()
+	}
+	return resultLimit{rows: math.MaxInt, bytes: maxReturnedBytes, perValue: 16}
+}
+
+// resultBudget counts the rows that have been returned under a limit.
+type resultBudget struct {
+	limit       resultLimit
+	rows, bytes int
+}
+
+// addRow counts a row with the given number of values, whose texts and blobs have the given total size.
+func (b *resultBudget) addRow(values, content int) error {
+	b.rows++
+	b.bytes += content + values*b.limit.perValue
+	return b.excess()
+}
+
+// excess returns an error if the rows exceed the limit.
+func (b *resultBudget) excess() error {
+	switch {
+	case b.rows > b.limit.rows:
+		return refuseAs(sqlite3.TOOBIG, "more than %d rows are returned", b.limit.rows)
+	case b.bytes > b.limit.bytes:
+		return refuseAs(sqlite3.TOOBIG, "more than %d MiB are returned", b.limit.bytes>>20)
+	}
+	return nil
+}
