@@ -211,6 +211,7 @@ func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.view.Vectors.Commit()
 	f.view.Index, f.view.Offset, f.view.Time = index, f.change.Offset, f.change.Time
 	f.view.Format, f.view.OutdatedSQL = f.format, f.db.LastOutdated()
+	f.view.SavedSQLBytes = f.db.SavedBytes()
 	f.publishTables()
 	f.view.Examined += f.change.Examined
 	f.events.Publish()

@@ -111,6 +111,9 @@ type View struct {
 	// OutdatedSQL is the index of the last entry since Open that has run SQL in a format before
 	// record.FormatVersioned, or 0. A replay repeats the bugs of that format, and might have other results.
 	OutdatedSQL uint64
+	// SavedSQLBytes is the total size of the results that the SQL database has saved for a replay since Open. They take
+	// disk space until the next snapshot.
+	SavedSQLBytes uint64
 	// Epoch is the offset at which the store resumed after it was last restored from a backup, or 0 if it
 	// never was.
 	Epoch uint64

@@ -11,9 +11,13 @@ import (
 )
 
 const (
-	trimPause     = 10 * time.Second // minimum time between two calls of Trim
-	snapshotPause = 30 * time.Second // minimum time between snapshots that save new vector graphs
-	outdatedPause = time.Second      // time between two checks of supersedeOutdated
+	trimPause     = 10 * time.Second       // minimum time between two calls of Trim
+	snapshotPause = 30 * time.Second       // minimum time between snapshots that save new vector graphs
+	outdatedPause = time.Second            // time between two checks of supersedeOutdated
+	resultsPause  = 250 * time.Millisecond // time between two checks of releaseResults
+
+	// maxSavedResults is the size of the saved results of SQL writes at which a node takes a snapshot.
+	maxSavedResults = 64 << 20
 )
 
 // snapshots takes and removes the snapshots of the replicated log.
@@ -22,8 +26,8 @@ type snapshots interface {
 	Trim(ctx context.Context) error
 }
 
-// compactor takes a snapshot after an upgrade, and after the vector store has vacuumed a collection or saved a
-// search graph.
+// compactor takes a snapshot after an upgrade, after SQL writes have returned many rows, and after the vector store
+// has vacuumed a collection or saved a search graph.
 type compactor struct {
 	log *slog.Logger
 	// vacuumed is signaled when a vacuum has rewritten a vector collection without its deleted vectors. The old
@@ -51,6 +55,7 @@ func (c *compactor) loops(store *fsm.FSM, s snapshots) []func(context.Context) {
 		func(ctx context.Context) { c.vacuumed.Serve(ctx, trimPause, trim) },
 		func(ctx context.Context) { c.graphSaved.Serve(ctx, snapshotPause, take) },
 		func(ctx context.Context) { c.supersedeOutdated(ctx, store, s) },
+		func(ctx context.Context) { c.releaseResults(ctx, store, s) },
 	}
 }
 
@@ -68,6 +73,25 @@ func (c *compactor) supersedeOutdated(ctx context.Context, store *fsm.FSM, s sna
 			covered = outdated
 		} else if ctx.Err() == nil {
 			c.log.Warn("cannot take the snapshot that follows an upgrade yet", "error", err)
+			task.Sleep(ctx, snapshotPause)
+		}
+	}
+}
+
+// releaseResults takes a snapshot whenever SQL writes have returned maxSavedResults. The SQL database keeps their results
+// until then. The size of the log does not bound them, because a short statement can return megabytes.
+func (c *compactor) releaseResults(ctx context.Context, store *fsm.FSM, s snapshots) {
+	var covered uint64
+	for task.Sleep(ctx, resultsPause) {
+		var saved uint64
+		store.View(func(v *fsm.View) { saved = v.SavedSQLBytes })
+		if saved-covered < maxSavedResults {
+			continue
+		}
+		if err := s.Take(ctx); err == nil {
+			covered = saved
+		} else if ctx.Err() == nil {
+			c.log.Warn("cannot take the snapshot that frees the results of SQL writes yet", "error", err)
 			task.Sleep(ctx, snapshotPause)
 		}
 	}

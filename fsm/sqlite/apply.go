@@ -73,6 +73,15 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 // LastOutdated returns the index of the last entry that has staged SQL in a format before record.FormatVersioned.
 func (s *Store) LastOutdated() uint64 { return s.lastOutdated }
 
+// SavedBytes returns the total size of the results that have been written to the replay log's file since Open. Only a
+// snapshot allows the store to delete them.
+func (s *Store) SavedBytes() uint64 {
+	if s.location.Path == "" {
+		return 0
+	}
+	return s.savedBytes
+}
+
 // beginEntry opens the database if necessary, and initializes s.entry if this is the first SQL record of
 // the entry at index.
 func (s *Store) beginEntry(index uint64) error {
@@ -130,6 +139,7 @@ func (s *Store) Flush() error {
 	case e.records == 0:
 		return nil
 	case e.at.entry > s.replayUntil:
+		s.savedBytes += uint64(len(e.results))
 		return s.fatal(s.w.replayLog.saveResults(e.at, e.results, s.replayFloor()))
 	case e.saved.chain != e.at.chain || e.saved.reader.Len() > 0:
 		return s.fatal(errDiverged)

@@ -73,6 +73,7 @@ type Store struct {
 	shrinking    bool    // true if a new file gets auto-vacuum; see FollowFormat
 	w            *writer // nil until the database is opened
 	lastOutdated uint64
+	savedBytes   uint64 // see SavedBytes
 
 	at          position // the latest applied entry with SQL
 	replayUntil uint64
