@@ -80,10 +80,15 @@ func seriesUpdate(n int) object {
 //
 // Usually the statements are schema changes, which count as slow although they take almost no time.
 // Occasionally slowStatements returns an UPDATE whose cost is close to the threshold for slow statements, so
-// that the nodes disagree on whether the UPDATE is slow.
+// that the nodes disagree on whether the UPDATE is slow. Even more rarely, the statements return many random values, which
+// all nodes must agree on.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
 		return []object{seriesUpdate(5_000 + w.random.IntN(55_000))}
+	}
+	if w.random.IntN(32) == 0 {
+		const fill = "INSERT INTO scratch SELECT randomblob(3) FROM generate_series(0, 10000) RETURNING x"
+		return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": fill}, {"sql": "DROP TABLE scratch"}}
 	}
 	if w.random.IntN(4) == 0 {
 		return []object{{"sql": "CREATE INDEX passing ON accounts (list)"}, {"sql": "DROP INDEX passing"}}
