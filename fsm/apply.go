@@ -18,9 +18,9 @@ const resultBytes = 24
 // each record, in order. The changes of all records, their events and the store's new time become visible
 // together.
 //
-// An error is an *ApplyError, and means that this node cannot continue: the entry cannot be decoded, a newer
-// version wrote it, the disk fails, apply has a bug, or there is a *Disagreement. The node must stop. All
-// later calls return the same error.
+// An error other than ErrDropped is an *ApplyError, and means that this node cannot continue: the entry cannot
+// be decoded, a newer version wrote it, the disk fails, apply has a bug, or there is a *Disagreement. The node
+// must stop. All later calls return the same error.
 //
 // Apply has three steps. It prepares (stages) the changes without making them visible, writes the events, and
 // finally takes the lock to make the changes visible. Readers wait only for the last step, and never for the

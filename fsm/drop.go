@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// ErrDropped means that Restore has freed the old data, and has then failed to load the snapshot. Apply and
-// Snapshot return it, because they have no data to work on.
+// ErrDropped means that the old data has been freed for a snapshot that is not loaded yet. Apply and Snapshot return
+// it until a Restore succeeds, because they have no data to work on.
 var ErrDropped = errors.New("the data in memory was dropped for a snapshot that could not be installed")
 
 // minReturnedBytes is the minimum amount of dropped data for which drop returns the memory to the operating
@@ -55,9 +55,26 @@ func (f *FSM) emptyStores() (bytes int64, err error) {
 	return bytes, v.Vectors.NewRestore().Commit()
 }
 
+// Interrupt makes Apply give up its entry instead of waiting for slow SQL or for disk space, until resume is called. It
+// is for a caller that is about to restore a snapshot. Apply then drops the data in memory, because a part of the entry
+// may be staged, and returns ErrDropped. Interrupt must not be called again before resume.
+func (f *FSM) Interrupt() (resume func()) { return f.db.Interrupt() }
+
+// giveUp discards what the interrupted entry at index has done. It returns ErrDropped, or a fatal error.
+func (f *FSM) giveUp(index uint64) error {
+	f.log.Info("giving up an entry that a snapshot replaces", "index", index)
+	if err := f.db.RollbackLane(); err != nil {
+		return err
+	}
+	if err := f.drop(); err != nil {
+		return err
+	}
+	return ErrDropped
+}
+
 // Vacate drops the data in memory and deletes the SQL database, to make room for a snapshot that is about to be
 // received. The stores are then unusable until a Restore succeeds. A restart rebuilds them from the snapshot and the
-// log on disk.
+// log on disk. Vacate waits for a running Apply; see Interrupt.
 func (f *FSM) Vacate() error {
 	f.writer.lock()
 	defer f.writer.unlock()

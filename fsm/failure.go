@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // ApplyError is the error that Apply returns when an entry cannot be applied.
@@ -29,7 +31,7 @@ func (e *ApplyError) Unwrap() error { return e.Cause }
 
 var errPanic = errors.New("panic")
 
-// applyOrFail calls apply, and records an error or a panic as the permanent failure of f.
+// applyOrFail calls apply, and records a panic or an error other than ErrDropped as the permanent failure of f.
 func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]byte, err error) {
 	before := f.view.Offset
 	defer func() {
@@ -37,7 +39,7 @@ func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]
 			f.log.Error("apply has panicked", "index", index, "stack", string(debug.Stack()))
 			err = fmt.Errorf("%w: %v", errPanic, reason)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrDropped) {
 			if disagreement, ok := errors.AsType[*Disagreement](err); ok {
 				before = disagreement.Verified
 			}
@@ -47,6 +49,9 @@ func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]
 	}()
 	if results, err = f.apply(n, index, term, entry); err != nil {
 		f.view.Vectors.Abort()
+	}
+	if errors.Is(err, sqlite.ErrInterrupted) {
+		err = f.giveUp(index)
 	}
 	return results, err
 }

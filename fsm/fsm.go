@@ -22,7 +22,7 @@
 //	clock.go, deadline.go          the store's time, and the next expiry
 //	checksum.go                    hashes of all data, to compare nodes
 //	snapshot.go, restore.go        writing and reading snapshots
-//	drop.go                        freeing the old data before a snapshot is read
+//	drop.go                        freeing the old data, or giving up an entry, for a snapshot
 //	spill.go                       reading a backup in little memory
 //	header.go, blocks.go, runs.go  the snapshot format, and incremental snapshots
 //	runupdate.go, debt.go          snapshots within the disk space, and the space that they need

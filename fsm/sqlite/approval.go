@@ -79,7 +79,7 @@ func (s *Store) rerunApproved() error {
 	if err := s.StartLane(); err != nil {
 		return err
 	}
-	return s.lane.finish(s.waiting)
+	return s.lane.finish(s.waits.context())
 }
 
 // AbortLane rolls back the request that is running in the background, without waiting for it to finish. The

@@ -41,6 +41,7 @@
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	dirtypages.go                                what the next snapshot has to copy
 //	volume.go                                    writing to a small disk that holds only the database
+//	waiting.go                                   ending the waits of apply, for a shutdown or a snapshot
 //	checkpoint.go                                the type WAL, and its checkpoints
 //	restart.go                                   restarting the WAL although its readers overlap
 //	filekind.go, reclaim.go, trimmer.go          returning free space to the file system

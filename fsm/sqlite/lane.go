@@ -340,12 +340,12 @@ func (l *Lane) keep(o Outcome) {
 
 // finish cancels the queries of a started lane and waits until the lane is idle, so that a later call of
 // close has nothing to interrupt. It waits both for pending steps and for steps that are being repeated
-// because a query broke the connection. It returns errStopped if ctx is done first.
+// because a query broke the connection. It returns the cause of ctx if that is done first.
 func (l *Lane) finish(ctx context.Context) error {
 	l.cancelQueries()
 	// Other errors of Wait are ignored here, because the caller gets them from l.failure.
 	if l.Wait(ctx) != nil && ctx.Err() != nil {
-		return errStopped
+		return context.Cause(ctx)
 	}
 	l.session <- <-l.session
 	return nil

@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -60,8 +59,8 @@ type Config struct {
 // Store applies the SQL of log entries to a node's database.
 //
 // Its methods must be called by the goroutine that applies entries, or while that goroutine is locked out. The only
-// exceptions are StopWaiting and BackgroundTime. Commit, Start and Restore.Commit also need a lock that excludes readers.
-// Other goroutines use the Store's three exported parts, which are safe for concurrent use.
+// exceptions are StopWaiting, Interrupt and BackgroundTime. Commit, Start and Restore.Commit also need a lock that excludes
+// readers. Other goroutines use the Store's three exported parts, which are safe for concurrent use.
 type Store struct {
 	Usage   *dbfile.Usage
 	Queries *Queries
@@ -83,11 +82,10 @@ type Store struct {
 	saved atomic.Uint64
 	entry entry // the state of the entry that is being applied
 
-	lane         *Lane           // set while background SQL owns the writing connection
-	laneTime     time.Duration   // the running time of the background SQL that ended last
-	longLaneTime atomic.Int64    // see BackgroundTime
-	waiting      context.Context // canceled by StopWaiting
-	stopWaiting  context.CancelFunc
+	lane         *Lane         // set while background SQL owns the writing connection
+	laneTime     time.Duration // the running time of the background SQL that ended last
+	longLaneTime atomic.Int64  // see BackgroundTime
+	waits        *waits
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
@@ -107,7 +105,7 @@ func Open(cfg Config) (*Store, error) {
 		cfg.RehearsalTime = LongStep
 	}
 	s := &Store{cfg: cfg, log: cfg.Logger, location: dbfile.NewLocation(cfg.Path), logEnd: math.MaxUint64}
-	s.waiting, s.stopWaiting = context.WithCancel(context.Background())
+	s.waits = newWaits()
 	exists, err := s.location.Prepare()
 	s.Usage = dbfile.NewUsage(s.location, cfg.Space, cfg.Volume)
 	if err == nil && cfg.Path != "" {

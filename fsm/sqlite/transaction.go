@@ -10,7 +10,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // The methods in this file hand the writing connection to a Lane, which runs SQL in the background, and
@@ -73,12 +72,6 @@ func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
 // full.
 const longestRoomPause = 30 * time.Second
 
-var errStopped = errors.New("the node is stopping during a long SQL statement, which runs again at the next start")
-
-// StopWaiting makes apply fail instead of waiting for SQL that is running in the background, so that the
-// node can stop. It is safe for concurrent use.
-func (s *Store) StopWaiting() { s.stopWaiting() }
-
 // joinLane waits until the Lane has run all of its steps, and closes it. The Lane's changes become part of
 // the current entry's SQLite transaction. The returned session is nil during a replay, in which the Lane is
 // never started.
@@ -87,7 +80,7 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 	// transaction, and all the background work would have to be repeated.
 	s.entry.steps = quickSteps + 1
 	if s.lane.done != nil {
-		if err := s.lane.finish(s.waiting); err != nil {
+		if err := s.lane.finish(s.waits.context()); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -115,8 +108,8 @@ func (s *Store) BackgroundTime() time.Duration { return time.Duration(s.longLane
 // with backoff. The Reclaimer cannot work meanwhile, so each attempt returns the space of the WAL itself.
 func (s *Store) overcomeExcess() error {
 	for pause := time.Duration(0); s.lane.Progress().Excess != nil; pause = min(2*pause+time.Second, longestRoomPause) {
-		if pause > 0 && !task.Sleep(s.waiting, pause) {
-			return errStopped
+		if err := s.awaitMoreRoom(pause); err != nil {
+			return err
 		}
 		if err := s.rerunApproved(); err != nil {
 			return err

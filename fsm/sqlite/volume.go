@@ -6,7 +6,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // The database may have a volume of its own; see Config.Volume. A lack of space there must affect only SQL, and the
@@ -20,8 +19,8 @@ import (
 const (
 	// volumeStep is how many bytes may be written between two measurements of the volume.
 	volumeStep = 64 << 10
-	// volumePoll is how often apply measures the volume while it waits for room.
-	volumePoll = 100 * time.Millisecond
+	// roomPoll is how often apply measures a disk while it waits for room.
+	roomPoll = 100 * time.Millisecond
 )
 
 // relieveVolume empties a long WAL on a tight volume, if the checkpoint fits once the unused end of the WAL is gone.
@@ -40,8 +39,8 @@ func (s *Store) relieveVolume() error {
 }
 
 // AwaitVolume is called before an entry with the given schedule. If the leader had room for quick requests and this
-// node has none, it waits for the readers of the WAL, which cannot be emptied once the entry has begun. An error is
-// fatal.
+// node has none, it waits for the readers of the WAL, which cannot be emptied once the entry has begun. An error
+// other than ErrInterrupted is fatal.
 func (s *Store) AwaitVolume(schedule record.Schedule) error {
 	writes := func(t record.Turn) bool { return t.Verdict == record.VerdictKept }
 	if s.w == nil || !s.writerIsFree() || !slices.ContainsFunc(schedule, writes) {
@@ -59,8 +58,8 @@ func (s *Store) AwaitVolume(schedule record.Schedule) error {
 		}
 		s.Usage.AwaitsVolume.Store(true)
 		s.Queries.revokePins() // No transaction can end and release its Pin while apply waits here.
-		if !task.Sleep(s.waiting, volumePoll) {
-			return errStopped
+		if err := s.waits.sleep(roomPoll); err != nil {
+			return err
 		}
 	}
 	return nil

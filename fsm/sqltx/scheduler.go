@@ -242,8 +242,11 @@ func (s *Scheduler) complete(c *record.Change, index uint64, t *transaction) err
 		return err == nil && res.Fault == nil && !res.Replayed
 	})
 	s.Table.remove(t)
+	if err := errors.Join(err, failed); err != nil {
+		return err // There is no result that a later Publish could deliver.
+	}
 	s.Waiters.stage(c, t.request.waiters, res)
-	return errors.Join(err, failed)
+	return nil
 }
 
 // Resume refuses the queued requests that have waited too long, and applies the requests that can now run.
