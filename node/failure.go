@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // failure holds the error after which a node must stop.
@@ -54,9 +55,11 @@ func (f *failure) watch(
 }
 
 // CanReopenAfter reports whether the caller should open the node again after the given error from Fatal, instead of
-// exiting. That is the case if a rebuild has been scheduled, if the node has dropped its data for a snapshot that never
-// arrived, or if it has run out of disk space while it was starting and would do so at every start.
+// exiting. That is the case if a rebuild has been scheduled, if the node has dropped its data or skipped entries for a
+// snapshot that was never installed, or if it has run out of disk space while it was starting and would do so at every
+// start.
 func (n *Node) CanReopenAfter(err error) bool {
 	starting := n.Staleness() >= NeverUpToDate
-	return errors.Is(err, integrity.ErrDamaged) || errors.Is(err, fsm.ErrDropped) || starting && space.Lacking(err)
+	lacksSnapshot := errors.Is(err, fsm.ErrDropped) || errors.Is(err, replication.ErrSkipped)
+	return errors.Is(err, integrity.ErrDamaged) || lacksSnapshot || starting && space.Lacking(err)
 }

@@ -202,6 +202,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		LogEnds:        b.store.LogEnds,
 		BackgroundTime: b.store.SQLBackgroundTime,
 		BeforeSnapshot: func(ctx context.Context) { reserve.AwaitWAL(ctx, b.store, b.disk.Account) },
+		Interruption:   replication.Interruption{Begin: b.store.Interrupt, Err: fsm.ErrDropped},
 		Divergence:     replication.Divergence{Found: fsm.Disagrees, Accept: b.store.AcceptDisagreement, Rebuild: b.rebuild},
 		MemoryLimit:    b.memory.Limit,
 		Pace:           b.pace,

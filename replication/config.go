@@ -27,6 +27,8 @@ import (
 type (
 	// StateMachine is the application state to which log entries are applied.
 	StateMachine = machine.StateMachine
+	// Interruption lets a replica end an Apply that waits.
+	Interruption = machine.Interruption
 	// Member is a node's id and its peer address.
 	Member = peer.Member
 	// Credentials are a node's certificate, and the authorities that it trusts.
@@ -70,6 +72,8 @@ type Config struct {
 	BackgroundTime func() time.Duration
 	// BeforeSnapshot is snapshot.Config.Prepare, and may be nil.
 	BeforeSnapshot func(context.Context)
+	// Interruption ends the Apply of an entry that a snapshot from the leader replaces. It may be zero.
+	Interruption Interruption
 	// Divergence handles a Machine whose state differs from the leader's.
 	Divergence Divergence
 	// MemoryLimit returns how many bytes of memory this process may use. If it is nil or returns zero, the

@@ -48,6 +48,10 @@ var (
 	ErrNoSnapshot = storage.ErrNoSnapshot
 )
 
+// ErrSkipped is the fatal error of a node that has skipped entries for a snapshot, and has then failed to install it.
+// The node recovers when it is opened again.
+var ErrSkipped = machine.ErrSkipped
+
 // MaxRecordBytes is the largest record that Propose accepts.
 const MaxRecordBytes = write.MaxRecordBytes
 
@@ -207,7 +211,7 @@ func (r *Replica) openMachine() error {
 	r.machine = machine.New(r.cfg.Machine, machine.Config{
 		Cluster: r.identity.Cluster(), FirstIndex: first, Traced: r.cfg.Tracer != nil,
 		OnCluster: r.Self.AdoptCluster, OnConfiguration: r.Self.Configured, OnRestore: r.restored,
-		BeforeRestore: r.prepareRestore, BackgroundTime: r.cfg.BackgroundTime,
+		BeforeRestore: r.prepareRestore, BackgroundTime: r.cfg.BackgroundTime, Interruption: r.cfg.Interruption,
 		OnApplied: r.storage.Applied.Note, Fatal: r.Halter.applyFailed, Failpoint: r.cfg.Failpoint,
 	})
 	return nil

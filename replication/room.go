@@ -29,6 +29,10 @@ func (r *Replica) ReapplyOffered(ctx context.Context) { r.awaitReplay(ctx, r.sur
 // OfferProvesMore reports whether Reapply has finished, and ReapplyOffered would apply further entries.
 func (r *Replica) OfferProvesMore() bool { return r.survivor.OfferProvesMore() }
 
+// SupersedeByOffer makes this node give up the entries that the leader's snapshot replaces, so that the state machine
+// can discard its data. It must be called only during Disk.PrepareInstall.
+func (r *Replica) SupersedeByOffer() { r.raft.SupersedeByOffer() }
+
 func (r *Replica) awaitReplay(ctx context.Context, replay func() (done bool)) {
 	for !replay() && task.Sleep(ctx, space.Poll) {
 		if !r.Applying() && r.cfg.Disk.Full() {

@@ -22,6 +22,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // nodeConfig holds the settings of a node.
@@ -191,7 +192,8 @@ func newServer(c nodeConfig, log io.Writer, capacity func() uint64) (*server, er
 func (s *server) run(ctx, abort context.Context) error {
 	for ctx.Err() == nil {
 		err := s.serve(ctx, abort)
-		if !errors.Is(err, integrity.ErrDamaged) && !errors.Is(err, fsm.ErrDropped) {
+		lacksSnapshot := errors.Is(err, fsm.ErrDropped) || errors.Is(err, replication.ErrSkipped)
+		if !errors.Is(err, integrity.ErrDamaged) && !lacksSnapshot {
 			return err
 		}
 	}

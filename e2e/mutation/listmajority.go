@@ -133,4 +133,12 @@ var majorityMutations = []mutation{
 		new:    "\n",
 		by:     diskTest("TestDiskReplayMakesRoom"), says: "a write through",
 	},
+	{
+		name:   "restore-waits",
+		breaks: "a snapshot that has arrived ends an entry that waits",
+		file:   "replication/consensus/install.go",
+		old:    "	k.durable()\n",
+		new:    "\n",
+		by:     test("replication", "TestSnapshotEndsWaitingEntry"), says: "FAIL: TestSnapshotEndsWaitingEntry/arrived",
+	},
 }

@@ -68,4 +68,6 @@
 //     (applyqueue.go; TestReplayingFollowerDoesNotLead).
 //  17. Raft deletes entries to compact the log, to resolve a conflict, or to empty the log. Only a compaction spares
 //     the last entry (raftLog.DeleteRange; TestSnapshotDuringCopyKeepsTheEntries).
+//  18. Raft closes the sink of a received snapshot, queues its restore behind the committed entries, and passes on no
+//     further entry until the restore has ended (supersedingSnapshots; TestSnapshotEndsWaitingEntry).
 package consensus

@@ -33,6 +33,7 @@ const (
 func (t *transport) receiveSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	t.snapshotTurn <- struct{}{}
 	defer func() { <-t.snapshotTurn }()
+	defer t.reinstate()
 	if err := t.makeRoom(req); err != nil {
 		// The leader reads no response until it has sent all bytes, so only ending the connection stops it.
 		t.port.Disconnect(string(req.ID))
@@ -87,6 +88,7 @@ func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	defer t.incoming.Store(nil)
 	t.expect(req)
 	resp := t.call(t.ctx, req, content)
+	t.reinstate() // The entries that follow the response may have to wait again.
 	rpc.Respond(resp.Response, resp.Error)
 }
 
@@ -192,6 +194,45 @@ func (r *Raft) OfferedSnapshot() session.Position {
 		return *last
 	}
 	return session.Position{}
+}
+
+// SupersedeByOffer makes the state machine give up the entries that the offered snapshot replaces, although that
+// snapshot has not arrived yet. It must be called only during Config.PrepareInstall.
+func (r *Raft) SupersedeByOffer() { r.cfg.Machine.Supersede(r.OfferedSnapshot().Index) }
+
+// supersedingSnapshots wraps the snapshot store for raft. It tells the state machine about a snapshot from the leader
+// as soon as that is durable, because raft queues the restore behind the entries that are not applied yet.
+type supersedingSnapshots struct {
+	raft.SnapshotStore
+	r *Raft
+}
+
+// Create implements raft.SnapshotStore.
+func (s supersedingSnapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, t)
+	machine := s.r.cfg.Machine
+	// This node may write a snapshot of its own meanwhile, which ends at an applied entry.
+	if err != nil || !s.r.Installing() || index <= machine.Applied.Index() {
+		return sink, err
+	}
+	return supersedingSink{SnapshotSink: sink, durable: func() { machine.Supersede(index) }}, nil
+}
+
+// supersedingSink receives a snapshot from the leader.
+type supersedingSink struct {
+	raft.SnapshotSink
+	durable func()
+}
+
+// Close implements raft.SnapshotSink.
+func (k supersedingSink) Close() error {
+	if err := k.SnapshotSink.Close(); err != nil {
+		return err
+	}
+	k.durable()
+	return nil
 }
 
 // Installing reports whether a snapshot from the leader is being received or restored.

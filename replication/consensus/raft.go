@@ -129,6 +129,7 @@ func New(cfg Config) *Raft {
 		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
 		endCandidacy: r.endCandidacy, read: r.readEntry, prepareSnapshot: r.prepareSnapshot,
 		limitCommit: r.queue.limitCommit, noteBacklog: r.queue.noteBacklog, prepareInstall: cfg.PrepareInstall,
+		reinstate: cfg.Machine.Reinstate,
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
@@ -163,7 +164,7 @@ func (r *Raft) start(restore bool) (err error) {
 	c.NoSnapshotRestoreOnStart = !restore
 	c.NoLegacyTelemetry = true
 	log := raftLog{store.Log, r.sendAhead, r.hides, r.FirstNeeded}
-	snapshots := wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
+	snapshots := wholeSnapshots{supersedingSnapshots{store.Snapshots, r}, r.cfg.Tasks, r.ensureWhole}
 	stable := &voteStore{StableStore: store.Stable, confirmed: r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
 		// Damage can make a restore fail with any error, so always verify the checksums as well.

@@ -66,6 +66,7 @@ type transport struct {
 	endCandidacy    func()
 	prepareSnapshot func(raft.ServerID)              // see Raft.prepareSnapshot
 	prepareInstall  PrepareInstall                   // see Config.PrepareInstall
+	reinstate       func()                           // see machine.Machine.Reinstate
 	limitCommit     func(*raft.AppendEntriesRequest) // see applyQueue.limitCommit
 	noteBacklog     func(*raft.AppendEntriesRequest) // see applyQueue.noteBacklog
 }

@@ -27,7 +27,7 @@ type StateMachine interface {
 	// the records has been waiting on the leader; no record that is still queued has waited longer.
 	EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 	// Apply applies a committed entry and returns one encoded result per
-	// record. An error is fatal: the node stops.
+	// record. An error is fatal, and stops the node, unless it belongs to an Interruption.
 	Apply(index, term uint64, entry []byte) ([][]byte, error)
 	// SnapshotCost estimates how many bytes a snapshot would write now, and reports whether the snapshot
 	// should be whole (see Snapshot). It may be called from any goroutine.
@@ -57,6 +57,9 @@ type Config struct {
 	Applied    session.Position // the last entry that the state machine has already applied
 	FirstIndex uint64           // the log's first index; a snapshot that leaves a gap before it is refused
 	Traced     bool             // whether to record the times that Machine.ApplyStart returns
+
+	// Interruption ends the Apply of an entry that a snapshot supersedes.
+	Interruption Interruption
 
 	// OnCluster is called when the cluster id is learned from an entry or a snapshot.
 	OnCluster func(peer.ClusterID) error
@@ -89,8 +92,10 @@ type Machine struct {
 	sm         StateMachine
 	cfg        Config
 	cluster    peer.ClusterID
-	last       uint64        // index of the last entry that ApplyBatch was given
-	failed     bool          // set after a fatal error, so that nothing more is applied
+	last       uint64 // index of the last entry that ApplyBatch was given
+	failed     bool   // set after a fatal error, so that nothing more is applied
+	skipped    bool   // true from a superseded entry until the next restore
+	superseded supersession
 	background time.Duration // the last result of Config.BackgroundTime
 	restoreErr error         // the result of the last Restore
 	whole      atomic.Int32  // the number of RequireWhole calls that have not been released
@@ -132,7 +137,7 @@ func (m *Machine) Busy() (d time.Duration, ok bool) {
 	return 0, false
 }
 
-// ErrFailed is the response to all entries after a fatal error.
+// ErrFailed is the response to superseded entries, and to all entries after a fatal error.
 var ErrFailed = errors.New("replication: the state machine has failed")
 
 // Response is the outcome of an entry.
@@ -155,20 +160,17 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 		m.assertOrder(l.Index)
 		switch {
 		case m.failed:
+		case m.superseded.covers(l.Index):
+			m.skipped = true
+		case m.skipped:
+			m.fail(fmt.Errorf("apply entry %d: %w", l.Index, ErrSkipped))
 		case l.Type == raft.LogCommand:
-			began := time.Now()
-			response, err := m.apply(l)
-			took := max(time.Since(began), m.backgroundTime())
-			m.Backlog.add(len(l.Data), len(response.Results), took)
-			if err != nil {
-				m.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
-			}
-			responses[i] = response
+			responses[i] = m.applyCommand(l)
 		case l.Type == raft.LogConfiguration && m.cfg.OnConfiguration != nil:
 			// The callback fails only on a write to the stable store, which reports the error itself.
 			m.failed = m.cfg.OnConfiguration(l.Index, raft.DecodeConfiguration(l.Data).Servers) != nil
 		}
-		if m.failed {
+		if m.failed || m.skipped {
 			responses[i] = ErrFailed
 			continue
 		}
@@ -179,6 +181,21 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 		m.cfg.OnApplied(at.Index, at.Term)
 	}
 	return responses
+}
+
+// applyCommand applies an entry, and adds it to the Backlog. The response is invalid if the Machine has failed or has
+// given up the entry.
+func (m *Machine) applyCommand(l *raft.Log) Response {
+	began := time.Now()
+	response, err := m.apply(l)
+	took := max(time.Since(began), m.backgroundTime())
+	m.Backlog.add(len(l.Data), len(response.Results), took)
+	if m.wasGivenUp(l.Index, err) {
+		m.skipped = true
+	} else if err != nil {
+		m.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
+	}
+	return response
 }
 
 // backgroundTime returns by how much Config.BackgroundTime has grown since the previous call.
@@ -194,7 +211,7 @@ func (m *Machine) backgroundTime() time.Duration {
 // Finish applies the entries of log up to index last, after raft has been shut down. It does so even if an earlier
 // entry has failed, and leaves it to the state machine to return an error if it cannot continue.
 func (m *Machine) Finish(log raft.LogStore, last uint64) error {
-	m.failed = false
+	m.failed, m.skipped = false, false
 	for index := m.Applied.Index() + 1; index <= last; index++ {
 		var l raft.Log
 		err := log.GetLog(index, &l)

@@ -22,7 +22,7 @@ func (m *Machine) RequireWhole() (release func()) {
 
 // Snapshot implements raft.FSM.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
-	if m.failed {
+	if m.failed || m.skipped {
 		return nil, ErrFailed
 	}
 	_, whole := m.sm.SnapshotCost()
@@ -105,6 +105,7 @@ func (m *Machine) restore(rc io.ReadCloser) error {
 	}
 	m.Sessions.Restore(h.sessions)
 	m.Backlog.restored()
+	m.skipped = false
 	if m.cfg.OnRestore != nil {
 		err = m.cfg.OnRestore(h.at.Index)
 	}
