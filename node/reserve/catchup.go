@@ -18,9 +18,13 @@ import (
 //
 //  1. The node replays its own log, and the cleaner removes what the node can do without. If neither of the next
 //     steps can help, the replay includes a last entry that only the leader's snapshot proves to be committed.
-//  2. The node deletes its SQL database, which its own snapshot and log can rebuild.
+//  2. The node gives up the entries that it has not applied, and deletes its SQL database, which its own snapshot and
+//     log can rebuild.
 //  3. The node gives up its vote, deletes all of its data, and joins the cluster again. This requires that a majority
 //     is up to date without the node, and that the cluster's data fits (startover.go).
+//
+// No step depends on the end of a replay, because an entry may wait for disk space forever. A snapshot that has arrived
+// ends that wait as well; see machine.Machine.Supersede.
 
 const (
 	// installPatience is how long the cleaner gets to make room for a snapshot.
@@ -32,10 +36,7 @@ const (
 	refusalTime = time.Minute
 )
 
-var (
-	errApplying    = errors.New("the SQL database cannot make room while entries are being applied")
-	errUnknownSize = errors.New("the leader has not reported the size of its data")
-)
+var errUnknownSize = errors.New("the leader has not reported the size of its data")
 
 // PrepareInstall makes room for a snapshot of the given size from the leader. It returns an error if the snapshot
 // cannot be installed, so that it is not received in vain.
@@ -93,9 +94,8 @@ func (r *Reserves) makeRoomForSnapshot(ctx context.Context, leader replication.M
 		return ctx.Err()
 	case err == nil || !r.fitsWithoutSQL(bytes):
 		return err
-	case r.cfg.Replica.Applying():
-		return errApplying
 	}
+	r.cfg.Replica.SupersedeByOffer()
 	if err := r.cfg.Store.Vacate(); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (r *Reserves) cleanForSnapshot(ctx context.Context, replay func(context.Con
 	cleaning.Go(func() {
 		defer cancel()
 		for pause := shortPatience; task.Sleep(ctx, pause); pause = Interval {
-			if r.isNeeded(ctx) && r.fitsWithoutSQL(bytes) && !r.cfg.Replica.Applying() {
+			if r.isNeeded(ctx) && r.fitsWithoutSQL(bytes) {
 				return
 			}
 		}
