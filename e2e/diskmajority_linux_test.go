@@ -18,10 +18,10 @@ const (
 	vacateMessage  = "deleting the SQL database"
 )
 
-// startLedByFirst starts three nodes with a short log, and makes the first node the leader.
-func (c *diskCluster) startLedByFirst() (leader, other, late *Process) {
+// startLedByFirst starts three nodes with a short log and the given settings, and makes the first node the leader.
+func (c *diskCluster) startLedByFirst(settings ...string) (leader, other, late *Process) {
 	for _, p := range c.nodes {
-		p.environ = []string{"RAFT_LOG_MAX_BYTES=16777216"}
+		p.environ = append([]string{"RAFT_LOG_MAX_BYTES=16777216"}, settings...)
 	}
 	c.start()
 	c.lead(c.nodes[0])

@@ -22,16 +22,13 @@ const replayPause = 15 * time.Second
 // space. The snapshot fits once the disk is enlarged, but the entry still does not.
 func TestDiskSnapshotEndsReplay(t *testing.T) {
 	c := newTmpfsCluster(t, 3, 3000)
-	leader, _, late := c.startLedByFirst()
-	keys := bulkKeys("data")
-	c.load(keys, 140)
+	// With a short stream history, the data fits on the voter's disk, but not beside the voter's own copy.
+	leader, _, late := c.startLedByFirst("WAL_SEGMENT_MAX_BYTES=4194304", "WAL_RETENTION_SEGMENTS=2")
+	c.load(bulkKeys("data"), 100)
 	c.snapshotTwice(late)
 	c.commitOversized(late)
 	c.kill(late)
 	c.write(bulkSQL("DROP TABLE IF EXISTS oversized"))
-	for range 3 { // The cluster's data then fits on the voter's disk, but not beside the voter's own data.
-		c.deleteQuarter(keys)
-	}
 	c.turnLogOver()
 	c.kill(leader)
 	c.relaunchIntoWait(late)
