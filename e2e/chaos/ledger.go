@@ -87,8 +87,12 @@ func (w *worker) slowStatements() []object {
 		return []object{seriesUpdate(5_000 + w.random.IntN(55_000))}
 	}
 	if w.random.IntN(32) == 0 {
-		const fill = "INSERT INTO scratch SELECT randomblob(3) FROM generate_series(0, 10000) RETURNING x"
-		return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": fill}, {"sql": "DROP TABLE scratch"}}
+		return []object{ // An insert into a view changes no row, so the model need not know about it.
+			{"sql": "CREATE VIEW scratch (x) AS SELECT 0"},
+			{"sql": "CREATE TRIGGER discards INSTEAD OF INSERT ON scratch BEGIN SELECT 0; END"},
+			{"sql": "INSERT INTO scratch SELECT randomblob(3) FROM generate_series(0, 10000) RETURNING x"},
+			{"sql": "DROP VIEW scratch"},
+		}
 	}
 	if w.random.IntN(4) == 0 {
 		return []object{{"sql": "CREATE INDEX passing ON accounts (list)"}, {"sql": "DROP INDEX passing"}}
