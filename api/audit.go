@@ -8,8 +8,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node"
 )
 
 // At most refusalBurst refused credentials are logged in each refusalPeriod.
@@ -35,14 +35,14 @@ func audit(w *response, r *request, err error, action, target string, attrs ...a
 	requestLog(w, r).Warn("audit", append(common, attrs...)...)
 }
 
-// auditSQL calls audit for each table that the statements drop. transaction is the id of the SQL
+// auditSQL calls audit for each table that the statements of x drop. transaction is the id of the SQL
 // transaction that contains the statements, or empty if they run outside a transaction.
-func auditSQL(w *response, r *request, err error, transaction string, statements []record.SQLStatement) {
+func auditSQL(w *response, r *request, err error, transaction string, x *record.SQLExec) {
 	var attrs []any
 	if transaction != "" {
 		attrs = []any{"transaction", wire.Clip(transaction)}
 	}
-	for _, table := range node.DroppedTables(statements) {
+	for _, table := range syntax.DroppedTables(x) {
 		audit(w, r, err, "drop_table", table, attrs...)
 	}
 }

@@ -288,7 +288,7 @@ func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 		return nil
 	}
 	b.waited = true
-	b.w.transfer.Urgent = continuesTransaction(r, b.buf)
+	b.w.transfer.Urgent = b.w.transfer.Urgent || continuesTransaction(r, b.buf)
 	release, err := b.holdUnread(r)
 	if err != nil {
 		return err

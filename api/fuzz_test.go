@@ -122,7 +122,7 @@ func FuzzExecBody(f *testing.F) {
 		var decoded execBody
 		var exec exec
 		if err = wire.DecodeObject(parsed, "the body", &decoded); err == nil {
-			exec, err = decoded.exec(sqlGrant{params: newParamQuota(0)})
+			exec, err = decoded.exec(sqlGrant{quota: testQuota()})
 		}
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.Unprocessable && code != fault.InvalidArgument && code != fault.SQLite {
@@ -132,7 +132,7 @@ func FuzzExecBody(f *testing.F) {
 		}
 		encoded := exec.Append(nil)
 		again, err := record.DecodeSQLExec(encoded)
-		if err != nil || !bytes.Equal(again.Append(nil), encoded) || len(again.Statements) == 0 && !exec.Script {
+		if err != nil || !bytes.Equal(again.Append(nil), encoded) || again.Len() == 0 && !exec.IsScript() {
 			t.Fatalf("%q became %+v, %v", body, again, err)
 		}
 	})

@@ -52,7 +52,11 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 		DB: h.db, Log: w.log,
 		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
 		Trusted:  r.write.SQLLimits.Trusted,
-		Executed: func(tx string, statements []record.SQLStatement, err error) { auditSQL(w, r, err, tx, statements) },
+		Executed: func(tx string, x *record.SQLExec, err error) { auditSQL(w, r, err, tx, x) },
+		ReserveWrite: func(size int, inTx bool) error {
+			w.transfer.Urgent = w.transfer.Urgent || inTx // The holders of the memory may be waiting for the write lock.
+			return r.expand(size)
+		},
 		Reserve: func(size int64, repeatable bool) error {
 			w.repeatable = w.repeatable && repeatable
 			return w.reserve(size)

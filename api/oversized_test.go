@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/wire"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // TestLongMembers checks that a JSON field with very many elements takes memory in proportion to its
@@ -87,7 +88,12 @@ func TestBodiesDoNotMultiply(t *testing.T) {
 	}
 }
 
-func TestStatementsShareParamQuota(t *testing.T) {
+// testQuota returns a quota that never waits for memory.
+func testQuota() *quota {
+	return &quota{expand: func(int) error { return nil }, maxSQL: node.MaxWriteBytes}
+}
+
+func TestStatementsShareQuota(t *testing.T) {
 	const statement = `{"sql":"SELECT ?1000","params":{"1000":1}}`
 	for _, text := range []string{
 		`{"statements":[` + statement + "," + statement + `]}`,
@@ -97,8 +103,10 @@ func TestStatementsShareParamQuota(t *testing.T) {
 		if err := wire.DecodeObject([]byte(text), "the body", &body); err != nil {
 			t.Fatal(err)
 		}
-		for limit, fits := range map[int]bool{1999: false, 2000: true} {
-			if _, err := body.exec(sqlGrant{params: &paramQuota{limit: limit}}); (err == nil) != fits {
+		for limit, fits := range map[int]bool{2000: false, 2050: true} {
+			q := testQuota()
+			q.maxSQL = limit
+			if _, err := body.exec(sqlGrant{quota: q}); (err == nil) != fits {
 				t.Errorf("%s with a limit of %d: %v", text, limit, err)
 			}
 		}

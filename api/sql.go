@@ -154,18 +154,22 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	script := x.IsScript() // A list of statements may become a script when it runs, but keeps its kind of response.
 	res, err := h.run(w, r, &x)
-	auditSQL(w, r, err, string(x.Transaction), x.Statements)
+	auditSQL(w, r, err, string(x.Transaction), x.SQLExec)
 	if err != nil {
 		return err
 	}
 	h.statements.Add(float64(max(uint64(len(res.SQL)), res.SQLTotal.Statements)))
-	results := make([]*execResult, len(res.SQL))
-	for i := range res.SQL {
-		results[i] = h.result(r.deadline(), x.Statements[i], &res.SQL[i], x.format)
+	results := make([]*execResult, 0, len(res.SQL))
+	for i, statement := range x.All {
+		if i == len(res.SQL) {
+			break
+		}
+		results = append(results, h.result(r.deadline(), statement.SQL, &res.SQL[i], x.format))
 	}
 	switch total := res.SQLTotal; {
-	case x.Script:
+	case script:
 		lastID := x.format.appendInt(nil, total.LastInsertID)
 		return w.replyChunked(res.Offset, &scriptResult{total.Statements, total.RowsAffected, lastID, results})
 	case x.several:
@@ -214,10 +218,10 @@ func readExec(r *request) (exec, error) {
 		return exec{}, err
 	}
 	x, err := body.exec(r.sqlGrant())
-	if err != nil || x.Script {
+	if err != nil || x.IsScript() {
 		return x, err
 	}
-	return x, r.chargeCalls(statementBytes(x.Statements))
+	return x, r.chargeCalls(0, statementsOf(x.SQLExec))
 }
 
 // txExec decodes an sql.exec operation of /v1/tx. Row format options in the operation override the options
@@ -234,16 +238,17 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 	if err := in.bearer.checkWrite(access.SQL); err != nil {
 		return operation{}, err
 	}
-	statement, err := body.statement(sqlGrant{params: in.params})
+	statement, err := body.statement(sqlGrant{quota: in.quota})
+	sql := statement.SQL // The result must not keep a second copy of the parameters.
 	return operation{
-		record:   &record.SQLExec{Statements: []record.SQLStatement{statement.SQLStatement}},
+		record:   record.NewSQLExec(statement.SQLStatement),
 		resource: access.SQL,
 		result: func(ctx context.Context, res *record.Result) (any, error) {
 			h.statements.Inc()
 			if len(res.SQL) != 1 {
 				return nil, errResultCount(len(res.SQL))
 			}
-			return h.result(ctx, statement.SQLStatement, &res.SQL[0], body.rowFormat), nil
+			return h.result(ctx, sql, &res.SQL[0], body.rowFormat), nil
 		},
 	}, err
 }
@@ -251,16 +256,14 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 func errResultCount(n int) error { return fault.New(fault.Internal, "a statement has %d results", n) }
 
 // result returns the result of a statement that writes.
-func (h *sqlHandlers) result(
-	ctx context.Context, statement record.SQLStatement, res *record.SQLResult, format rowFormat,
-) *execResult {
+func (h *sqlHandlers) result(ctx context.Context, sql []byte, res *record.SQLResult, format rowFormat) *execResult {
 	result := &execResult{RowsAffected: res.RowsAffected, LastInsertID: format.appendInt(nil, res.LastInsertID)}
 	if len(res.Columns) == 0 {
 		return result
 	}
 	result.Rows = &sqlRows{res, format}
 	if format.Arrays {
-		result.columnInfo = newColumnInfo(res.Columns, h.db.Types(ctx, statement.SQL, res))
+		result.columnInfo = newColumnInfo(res.Columns, h.db.Types(ctx, sql, res))
 	}
 	return result
 }

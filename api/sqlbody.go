@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -83,7 +84,7 @@ type execBody struct {
 
 // exec is a decoded and validated execBody.
 type exec struct {
-	record.SQLExec
+	*record.SQLExec
 	call    *node.SQLCall // set if the only statement is a call of a set
 	several bool          // whether the body has a "statements" list
 	format  rowFormat
@@ -97,6 +98,7 @@ func (b *execBody) exec(g sqlGrant) (x exec, err error) {
 			return x, wire.NameError(err, "script")
 		}
 	}
+	x.SQLExec = record.NewSQLExec()
 	x.format, x.transactionMember, x.several = b.rowFormat, b.transactionMember, !wire.IsNull(b.Statements)
 	switch {
 	case x.several && b.Statements.Kind() != '[':
@@ -122,13 +124,16 @@ func (b *execBody) exec(g sqlGrant) (x exec, err error) {
 func (x *exec) add(g sqlGrant, body *writeBody) error {
 	s, err := body.statement(g)
 	switch {
-	case x.call != nil || s.call != nil && len(x.Statements) > 0:
+	case x.call != nil || s.call != nil && x.Len() > 0:
 		return errCallNotAlone("another statement")
 	case s.call != nil && x.Transaction != nil:
 		return errCallNotAlone("an open transaction")
+	case err != nil:
+		return err
 	}
-	x.Statements, x.call = append(x.Statements, s.SQLStatement), s.call
-	return err
+	x.Add(s.SQLStatement)
+	x.call = s.call
+	return nil
 }
 
 // addAll sets the statements of x from a JSON array.
@@ -138,7 +143,7 @@ func (x *exec) addAll(g sqlGrant, array jsontext.Value) error {
 		return fault.New(fault.InvalidArgument,
 			"statements has %d elements, but must have 1 to %d; a script may have more", n, node.MaxStatements)
 	}
-	x.Statements = make([]record.SQLStatement, 0, n)
+	x.Grow(len(array))
 	for i, v := range values {
 		var body writeBody
 		if err := wire.DecodeObject(v, "a statement", &body); err != nil {
@@ -153,18 +158,30 @@ func (x *exec) addAll(g sqlGrant, array jsontext.Value) error {
 
 // decodeScript splits the script in text into statements. params, if present, must be an object of named
 // parameters, which all statements share.
-func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (x record.SQLExec, err error) {
+func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (*record.SQLExec, error) {
 	if err := g.checkUnrestricted("scripts"); err != nil {
-		return x, err
+		return nil, err
 	}
 	if !utf8.Valid(text) {
-		return x, wire.ErrNotUTF8(text)
+		return nil, wire.ErrNotUTF8(text)
 	}
-	if x, err = node.SQLScript(text); err != nil || wire.IsNull(params) {
-		return x, err
+	script := syntax.Script{Text: text}
+	if !wire.IsNull(params) {
+		if params.Kind() != '{' {
+			return nil, wire.Unprocessable("a script takes its params by name: params must be an object")
+		}
+		named, err := wire.DecodeNamedSQLParams(params)
+		if err != nil {
+			return nil, err
+		}
+		script.Values = named.Get
 	}
-	if params.Kind() != '{' {
-		return x, wire.Unprocessable("a script takes its params by name: params must be an object")
+	size, err := script.Size(g.quota.maxSQL)
+	if err != nil {
+		return nil, err
 	}
-	return x, bindScript(x.Statements, params, g.params)
+	if err := g.quota.takeSQL(size); err != nil {
+		return nil, err
+	}
+	return script.Record(size)
 }

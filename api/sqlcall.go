@@ -2,7 +2,7 @@ package api
 
 import (
 	"bytes"
-	"reflect"
+	"iter"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -22,12 +22,12 @@ type sqlGrant struct {
 	token *access.Token
 	// callsOnly is true if the token lacks the route's permission, and was admitted only for its statements.
 	callsOnly bool
-	params    *paramQuota
+	quota     *quota
 }
 
 // sqlGrant returns the SQL that the sender may run on the route of r.
 func (r *request) sqlGrant() sqlGrant {
-	g := sqlGrant{params: newParamQuota(r.body.w.budget.Size())}
+	g := sqlGrant{quota: r.newQuota()}
 	switch token := r.bearer.token; {
 	case !token.HasStatements():
 	case r.route.writes():
@@ -67,7 +67,7 @@ type sqlStatement struct {
 }
 
 func (s *sqlStatement) footprint() int64 {
-	return footprint(reflect.ValueOf(s.SQLStatement)) + int64(s.sentBytes)
+	return int64(s.Size() + s.sentBytes)
 }
 
 // statement authorizes the text of a statement and binds its parameters. A call of a statement that the token lists is
@@ -82,12 +82,9 @@ func (g sqlGrant) statement(text []byte, params jsontext.Value) (s sqlStatement,
 	case g.callsOnly:
 		err = g.checkUnrestricted("this SQL")
 	default:
-		s.SQLStatement, err = bindParams(text, params)
+		s.SQLStatement, err = bindParams(text, params, g.quota)
 	}
-	if err != nil {
-		return s, err
-	}
-	return s, g.params.take(s.Params)
+	return s, err
 }
 
 func (g sqlGrant) callListed(name string, params jsontext.Value) (record.SQLStatement, error) {
@@ -99,7 +96,11 @@ func (g sqlGrant) callListed(name string, params jsontext.Value) (record.SQLStat
 	if err != nil {
 		return record.SQLStatement{}, err
 	}
-	return statement.Bind(object)
+	bound, err := statement.Bind(object)
+	if err != nil {
+		return bound, err
+	}
+	return bound, g.quota.takeSQL(bound.Size())
 }
 
 func callSet(set *access.Set, name string, params jsontext.Value) (*node.SQLCall, error) {
@@ -111,7 +112,7 @@ func callSet(set *access.Set, name string, params jsontext.Value) (*node.SQLCall
 	if err != nil {
 		return nil, err
 	}
-	bind := func(text string) ([]record.SQLStatement, error) { return set.Bind(name, text, object) }
+	bind := func(text string) (iter.Seq[record.SQLStatement], error) { return set.Bind(name, text, object) }
 	return &node.SQLCall{Set: set.Name, Name: name, Bind: bind}, nil
 }
 
@@ -122,7 +123,7 @@ func callParams(params jsontext.Value) (jsontext.Value, error) {
 	}
 	// Clients send an empty array for no parameters.
 	positional, err := decodeParams(params)
-	if len(positional) > 0 {
+	if positional.Len() > 0 {
 		return nil, fault.New(fault.InvalidArgument, "CALL takes its params by name: params must be an object")
 	}
 	return nil, err
@@ -135,29 +136,47 @@ func errCallNotAlone(with string) error {
 }
 
 // execCall runs the call of x. Afterwards, x has the statement to which the result belongs.
-func (h *sqlHandlers) execCall(r *request, x *exec) (res record.Result, err error) {
+func (h *sqlHandlers) execCall(r *request, x *exec) (record.Result, error) {
 	charged := *x.call
-	charged.Bind = func(text string) ([]record.SQLStatement, error) {
+	charged.Bind = func(text string) (iter.Seq[record.SQLStatement], error) {
 		statements, err := x.call.Bind(text)
 		if err != nil {
 			return nil, err
 		}
-		return statements, r.chargeCalls(len(text) + statementBytes(statements)) // The guard repeats the text.
+		return statements, r.chargeCalls(len(text), statements) // The guard repeats the text.
 	}
-	x.Statements[0], res, err = h.db.ExecCall(r.deadline(), &charged, &r.write)
+	last, res, err := h.db.ExecCall(r.deadline(), &charged, &r.write)
+	x.SQLExec = record.NewSQLExec(record.SQLStatement{SQL: last.SQL})
 	return res, err
 }
 
-// chargeCalls applies the limits of request bodies to the size of the statements that have replaced calls, as if the
-// bearer had sent them. A short list of calls could otherwise add many megabytes to the log.
-func (r *request) chargeCalls(size int) error {
-	if !r.bearer.token.HasStatements() || size <= len(r.body.buf) {
+// chargeCalls applies the limits of request bodies to the statements that have replaced calls, as if the bearer had sent
+// them and the given number of further bytes. A short list of calls could otherwise add many megabytes to the log.
+func (r *request) chargeCalls(size int, statements iter.Seq[record.SQLStatement]) error {
+	if !r.bearer.token.HasStatements() {
 		return nil
 	}
-	if limit := r.body.limits.maxBytes; size > limit {
-		return fault.New(fault.PayloadTooLarge,
-			"the called statements and their params have %d bytes: at most %d are allowed (MAX_BODY_BYTES)", size, limit)
+	limit := r.body.limits.maxBytes
+	for s := range statements {
+		size += len(s.SQL)
+		for v := range s.Params.All {
+			size += len(v.Bytes)
+		}
+		if size > limit {
+			return fault.New(fault.PayloadTooLarge,
+				"the called statements and their params are too large: at most %d bytes are allowed (MAX_BODY_BYTES)", limit)
+		}
+	}
+	if size <= len(r.body.buf) {
+		return nil
 	}
 	r.body.w.meter.received(size - len(r.body.buf))
-	return r.body.reserveCopies(r.Request, size)
+	return r.expand(size)
+}
+
+// statementsOf yields the statements of x.
+func statementsOf(x *record.SQLExec) iter.Seq[record.SQLStatement] {
+	return func(yield func(record.SQLStatement) bool) {
+		x.All(func(_ int, s record.SQLStatement) bool { return yield(s) })
+	}
 }

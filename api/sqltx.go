@@ -130,7 +130,7 @@ func (h *sqlHandlers) redo(w *response, r *request) error {
 		return fault.New(fault.InvalidArgument, "%s must have the position of the draft", stepHeader)
 	}
 	offset, err := tx.Redo(r.deadline(), x.SQLExec, &r.write)
-	auditSQL(w, r, err, string(x.Transaction), x.Statements)
+	auditSQL(w, r, err, string(x.Transaction), x.SQLExec)
 	if err != nil {
 		return err
 	}

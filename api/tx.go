@@ -42,10 +42,10 @@ func (op *operation) authorize(r *request) error {
 type txInput struct {
 	object  jsontext.Value
 	bearer  bearer
-	vectors *vectors    // the decoder for the vectors in the request body
-	params  *paramQuota // the quota that all SQL operations share
-	rows    rowFormat   // the transaction's default format for SQL rows
-	points  int         // the number of points in the earlier vector.upsert_batch operations
+	vectors *vectors  // the decoder for the vectors in the request body
+	quota   *quota    // the quota that all operations share
+	rows    rowFormat // the transaction's default format for SQL rows
+	points  int       // the number of points in the earlier vector.upsert_batch operations
 }
 
 // decode decodes the operation into the struct that out points to.
@@ -114,7 +114,7 @@ type txBody struct {
 // decodeTx decodes the body of a transaction. If an operation is invalid, decodeTx returns its error
 // together with the operations that precede it.
 func (t operationTable) decodeTx(
-	v jsontext.Value, sender bearer, vectors *vectors, params *paramQuota,
+	v jsontext.Value, sender bearer, vectors *vectors, quota *quota,
 ) ([]operation, error) {
 	var body txBody
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
@@ -131,7 +131,7 @@ func (t operationTable) decodeTx(
 		if !ok {
 			return operation{}, wire.Unprocessable("there is no operation %q", wire.Clip(name))
 		}
-		in := txInput{object: v, bearer: sender, vectors: vectors, params: params, rows: body.rowFormat, points: points}
+		in := txInput{object: v, bearer: sender, vectors: vectors, quota: quota, rows: body.rowFormat, points: points}
 		decoded, err := op.decode(in)
 		if batch, ok := decoded.record.(*record.VectorPutAll); ok {
 			points += len(batch.Items)
@@ -157,7 +157,7 @@ func (h *txHandler) transact(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors, newParamQuota(w.budget.Size()))
+	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors, r.newQuota())
 	records := make([]node.Operation, 0, len(operations))
 	for i, op := range operations {
 		if err := op.authorize(r); err != nil {
@@ -172,7 +172,7 @@ func (h *txHandler) transact(w *response, r *request) error {
 	res, err := h.node.Transact(r.deadline(), records, &r.write)
 	for _, rec := range records {
 		if x, ok := rec.(*record.SQLExec); ok {
-			auditSQL(w, r, err, "", x.Statements)
+			auditSQL(w, r, err, "", x)
 		}
 	}
 	if err != nil {

@@ -253,7 +253,7 @@ func FuzzTxBody(f *testing.F) {
 	}
 	table := newOperationTable(f)
 	decodeRecords := func(v *vectors, body []byte) (any, error) {
-		operations, err := table.decodeTx(body, bearer{}, v, newParamQuota(0))
+		operations, err := table.decodeTx(body, bearer{}, v, testQuota())
 		var records [][]byte
 		for _, op := range operations {
 			records = append(records, op.record.Append(nil))
@@ -313,7 +313,7 @@ func TestEveryTxKindHasAnOperation(t *testing.T) {
 	}
 	produced := map[record.Kind]bool{record.KindSQLExpect: true} // sql.exec produces this kind with expect_rows.
 	for name, entry := range newOperationTable(t) {
-		op, err := entry.decode(txInput{params: newParamQuota(0), object: []byte("{" + samples[name] + "}"), vectors: &vectors{maxDim: 1}})
+		op, err := entry.decode(txInput{quota: testQuota(), object: []byte("{" + samples[name] + "}"), vectors: &vectors{maxDim: 1}})
 		if err != nil {
 			t.Fatalf("%s needs a valid sample: %v", name, err)
 		}

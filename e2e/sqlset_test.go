@@ -3,7 +3,9 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -64,9 +66,9 @@ func startWithRuns(t *testing.T) *Cluster {
 // text, before the text is proposed. An error of found is the error of binding that text.
 func callAdd(t *testing.T, m *Member, found func(lookup int) error) (replayed bool, err error) {
 	lookups := 0
-	bind := func(text string) ([]record.SQLStatement, error) {
+	bind := func(text string) (iter.Seq[record.SQLStatement], error) {
 		lookups++
-		return []record.SQLStatement{{SQL: []byte(text)}}, found(lookups - 1)
+		return slices.Values([]record.SQLStatement{{SQL: []byte(text)}}), found(lookups - 1)
 	}
 	var w node.Write
 	if err := w.SetIdempotencyKey(nil, t.Name()); err != nil {

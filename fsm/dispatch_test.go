@@ -18,7 +18,10 @@ func kindSamples() [][]byte {
 	expiring := point
 	expiring.ID, expiring.TTL = key, record.Some(0)
 	sql := func(script bool, text string) *record.SQLExec {
-		return &record.SQLExec{Script: script, Statements: []record.SQLStatement{{SQL: []byte(text)}}}
+		if script {
+			return record.NewSQLScript(record.SQLStatement{SQL: []byte(text)})
+		}
+		return record.NewSQLExec(record.SQLStatement{SQL: []byte(text)})
 	}
 	insert := record.Encode(sql(false, "INSERT INTO t VALUES (1) RETURNING x"))
 	var samples [][]byte
@@ -52,7 +55,7 @@ func kindSamples() [][]byte {
 		&record.VectorDrop{Collection: name},
 		sql(true, "CREATE TABLE t(x)"),
 		sql(false, "INSERT INTO t VALUES (1)"),
-		&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT INTO t VALUES (1)"), ExpectRows: record.Some(1)}}},
+		record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (1)"), ExpectRows: record.Some(1)}),
 		&record.Queued{Waiter: 1, Record: record.Encode(&record.Versioned{Format: record.FormatQueued, Record: insert})},
 		&record.SQLBegin{Mode: record.SQLDeferred},
 		// The id belongs to the transaction that the SQLBegin above starts.

@@ -14,7 +14,7 @@ func named(key string, rec interface{ Append([]byte) []byte }) *record.Idempoten
 }
 
 func sql(text string) *record.SQLExec {
-	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(text)}}}
+	return record.NewSQLExec(record.SQLStatement{SQL: []byte(text)})
 }
 
 // TestIdempotentRecords sends records of all data models repeatedly under the same idempotency keys. It

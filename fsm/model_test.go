@@ -101,7 +101,7 @@ func (g *generator) sql() *record.SQLExec {
 	}
 	x := &record.SQLExec{}
 	for range 1 + g.rng.IntN(2) {
-		x.Statements = append(x.Statements, record.SQLStatement{SQL: []byte(texts[g.rng.IntN(len(texts))])})
+		x.Add(record.SQLStatement{SQL: []byte(texts[g.rng.IntN(len(texts))])})
 	}
 	return x
 }

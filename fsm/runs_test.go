@@ -222,7 +222,7 @@ func TestPatchesStayOnTheNode(t *testing.T) {
 	cfg.IncrementalBytes = 1 << 20
 	f := opened(t, cfg)
 	exec := func(index uint64, sql string) {
-		apply(t, f, index, entry(storeTime, &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}))
+		apply(t, f, index, entry(storeTime, record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})))
 	}
 	exec(1, "CREATE TABLE t AS SELECT randomblob(3000) AS a FROM generate_series(1, 2500)")
 	snapshot(t, f)

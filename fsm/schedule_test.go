@@ -40,9 +40,7 @@ func (l *sqlLog) wantRows(follower *fsm.FSM, index int, want string) {
 func TestWarmAndColdNodesAgree(t *testing.T) {
 	t.Parallel()
 	update := func(body string, slug int64) *record.SQLExec {
-		x := sqlExec("UPDATE pages SET body=? WHERE slug=?")
-		x.Statements[0].Params = []record.SQLValue{{Type: record.SQLText, Bytes: []byte(body)}, {Type: record.SQLInteger, Int: slug}}
-		return x
+		return exec("UPDATE pages SET body=? WHERE slug=?", record.SQLValue{Type: record.SQLText, Bytes: []byte(body)}, record.SQLValue{Type: record.SQLInteger, Int: slug})
 	}
 	for _, coldLeads := range []bool{true, false} {
 		l := newSQLLog(t)
@@ -76,7 +74,7 @@ func TestQueryDoesNotFixTheColumnsOfAView(t *testing.T) {
 				}
 				exec("CREATE TABLE s(a, b);" + c.view)
 				query := l.f.SQLTransaction(id, nil).Announced(0)
-				if _, err := query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("SELECT * FROM v").Statements[0]}); err != nil {
+				if _, err := query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("SELECT * FROM v").Statement(0)}); err != nil {
 					t.Fatal(err)
 				}
 				exec(c.change + "; INSERT INTO t SELECT a FROM v")

@@ -15,7 +15,7 @@ func sqlFileShrinks(t *testing.T, f *fsm.FSM) bool {
 		t.Fatal("no reader", err)
 	}
 	defer r.Close()
-	res, err := r.Query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("PRAGMA auto_vacuum").Statements[0]})
+	res, err := r.Query(t.Context(), &sqlite.Query{SQLStatement: sqlExec("PRAGMA auto_vacuum").Statement(0)})
 	if err != nil {
 		t.Fatal(err)
 	}

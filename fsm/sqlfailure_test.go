@@ -18,7 +18,7 @@ const releasedFormat = 7
 func sqlScript(t *testing.T, text string, open bool) *record.SQLExec {
 	t.Helper()
 	statements, err := syntax.Split(text)
-	x := &record.SQLExec{Script: true, Statements: statements}
+	x := record.NewSQLScript(statements...)
 	if err == nil {
 		err = syntax.Plan(x, open)
 	}
@@ -88,7 +88,7 @@ func inOpenTransaction(l *sqlLog, format uint64, script string) string {
 // inTx sends script, which must not contain pragmas, as part of a record.Tx.
 func inTx(l *sqlLog, format uint64, script string) string {
 	tx := &record.Tx{Operations: [][]byte{record.Encode(put("k", "1"))}}
-	for _, s := range sqlScript(l.t, script, false).Statements {
+	for _, s := range sqlScript(l.t, script, false).All {
 		tx.Operations = append(tx.Operations, record.Encode(sqlExec(string(s.SQL))))
 	}
 	return sqliteCode(l.complete(format, tx))
@@ -217,13 +217,12 @@ func storedChecksum(t *testing.T, f *fsm.FSM, index uint64) fsm.Checksum {
 func TestLongScriptIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
-	x := sqlScript(t, "CREATE UNIQUE INDEX u ON t(a); INSERT INTO t VALUES(1); INSERT INTO t VALUES(1)", false)
-	last := x.Statements[2]
-	x.Statements = x.Statements[:2]
+	x := sqlScript(t, "CREATE UNIQUE INDEX u ON t(a); INSERT INTO t VALUES(1)", false)
+	last := x.Statement(1)
 	for range record.MaxBatch {
-		x.Statements = append(x.Statements, record.SQLStatement{Action: record.SQLSkip})
+		x.Add(record.SQLStatement{Action: record.SQLSkip})
 	}
-	x.Statements = append(x.Statements, last)
+	x.Add(last)
 	if f := l.complete(releasedFormat, x).Fault; f == nil || f.Operation != record.MaxBatch+2 {
 		t.Errorf("got %+v", f)
 	}

@@ -47,7 +47,7 @@ func newSQLLogOf(t *testing.T, format uint64, cfg fsm.Config) *sqlLog {
 }
 
 func sqlExec(sql string) *record.SQLExec {
-	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+	return record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
 }
 
 func sqlStep(id uint64, op record.SQLStepOp, data string) *record.SQLStep {
@@ -145,7 +145,7 @@ func (l *sqlLog) settled(id uint64, withDrafts bool) record.Optional {
 // returns the committed rows.
 func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
 	l.t.Helper()
-	q := &sqlite.Query{SQLStatement: sqlExec("SELECT coalesce(group_concat(a, ' '), '') FROM (SELECT a FROM t ORDER BY rowid)").Statements[0]}
+	q := &sqlite.Query{SQLStatement: sqlExec("SELECT coalesce(group_concat(a, ' '), '') FROM (SELECT a FROM t ORDER BY rowid)").Statement(0)}
 	query := f.SQLTransaction(id, nil).Announced(0)
 	if id == 0 {
 		r, err := f.SQLQueries().Reader(l.t.Context())

@@ -16,9 +16,7 @@ func TestStartKeepsMeteredResults(t *testing.T) {
 	t.Parallel()
 	const format = record.FormatScheduled - 1
 	update := func(text string) *record.SQLExec {
-		x := sqlExec("UPDATE t SET a = random(), b = ? WHERE c = 2000")
-		x.Statements[0].Params = []record.SQLValue{{Type: record.SQLText, Bytes: []byte(text)}}
-		return x
+		return exec("UPDATE t SET a = random(), b = ? WHERE c = 2000", record.SQLValue{Type: record.SQLText, Bytes: []byte(text)})
 	}
 	for _, emptySnapshot := range []bool{false, true} {
 		cfg := onDisk(t.TempDir())

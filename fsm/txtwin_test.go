@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,24 +106,25 @@ func (w *txTwin) apply(op appender) bool {
 			}
 		}
 	case *record.SQLExec:
-		return w.exec(&op.Statements[0])
+		return w.exec(op.Statement(0))
 	}
 	return true
 }
 
-func (w *txTwin) exec(x *record.SQLStatement) bool {
-	id := string(x.Params[0].Bytes)
+func (w *txTwin) exec(x record.SQLStatement) bool {
+	params := slices.Collect(x.Params.All)
+	id := string(params[0].Bytes)
 	_, there := w.rows[id]
 	switch string(x.SQL) {
 	case sqlDelete:
 		delete(w.rows, id)
 	case sqlUpsert:
-		w.rows[id] = x.Params[1].Int
+		w.rows[id] = params[1].Int
 	default:
 		if there {
 			return false
 		}
-		w.rows[id] = x.Params[1].Int
+		w.rows[id] = params[1].Int
 	}
 	w.offset++
 	return true
@@ -138,7 +140,7 @@ const (
 )
 
 func exec(sql string, params ...record.SQLValue) *record.SQLExec {
-	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql), Params: params}}}
+	return record.NewSQLExec(record.SQLStatement{SQL: []byte(sql), Params: record.NewSQLParams(params...)})
 }
 
 func text(s string) record.SQLValue   { return record.SQLValue{Type: record.SQLText, Bytes: []byte(s)} }

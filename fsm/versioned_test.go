@@ -25,7 +25,7 @@ func transaction(operations ...record.Record) *record.Tx {
 }
 
 func statement(sql string) *record.SQLExec {
-	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+	return record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
 }
 
 // TestCountersInTransaction checks the SQL functions last_insert_rowid(), changes() and total_changes(). Their

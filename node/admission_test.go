@@ -24,8 +24,8 @@ import (
 
 func sqlOf(sql string) record.SQLStatement { return record.SQLStatement{SQL: []byte(sql)} }
 
-func execOf(sql string) record.SQLExec {
-	return record.SQLExec{Statements: []record.SQLStatement{sqlOf(sql)}}
+func execOf(sql string) *record.SQLExec {
+	return record.NewSQLExec(sqlOf(sql))
 }
 
 // openAllModels starts a node with the table t, and with documents and vectors in the collection c.
@@ -78,8 +78,8 @@ func TestAbandonedWritesStayOutOfTheLog(t *testing.T) {
 		gate       *writeGate
 		operations []Operation
 	}{
-		"SQL":                  {n.gates.sql, []Operation{&insert}},
-		"transaction with SQL": {n.gates.sql, []Operation{new(put("k", "1")), &insert}},
+		"SQL":                  {n.gates.sql, []Operation{insert}},
+		"transaction with SQL": {n.gates.sql, []Operation{new(put("k", "1")), insert}},
 		"begin":                {n.gates.sql, []Operation{&record.SQLBegin{Mode: record.SQLImmediate, TimeoutMS: 1}}},
 		"large put":            {n.gates.writes, []Operation{&large}},
 		"patch": {n.gates.writes, []Operation{
@@ -205,7 +205,7 @@ func TestWindowFollowsTheCostOfWrites(t *testing.T) {
 	t.Parallel()
 	g := newWriteGate("a test", sqlWindow, func() int { return 0 })
 	insert := execOf("INSERT INTO t VALUES(1)")
-	p := &proposal{operations: []Operation{&insert}, encoded: record.Encode(&insert)}
+	p := &proposal{operations: []Operation{insert}, encoded: record.Encode(insert)}
 	for _, c := range []struct {
 		took   time.Duration
 		window int64

@@ -31,9 +31,9 @@ func TestLargeResultsCauseASnapshot(t *testing.T) {
 		running.Go(func() { loop(t.Context()) })
 	}
 	const resultBytes = 8_000_000
-	x := record.SQLExec{Script: true, Statements: []record.SQLStatement{
-		{SQL: []byte("SELECT zeroblob(2000000) FROM generate_series(1, 4)")},
-	}}
+	x := record.NewSQLScript(
+		record.SQLStatement{SQL: []byte("SELECT zeroblob(2000000) FROM generate_series(1, 4)")},
+	)
 	for range maxSavedResults/resultBytes + 1 {
 		if counted.taken.Load() != 0 {
 			t.Fatal("a snapshot is taken too early")

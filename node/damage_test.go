@@ -92,7 +92,7 @@ func TestCopyOfRunningNode(t *testing.T) {
 }
 
 func execSQL(t *testing.T, n *node.Node, sql string) error {
-	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}, nil)
+	_, err := n.SQL.Exec(t.Context(), record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)}), nil)
 	return err
 }
 

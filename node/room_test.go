@@ -67,7 +67,7 @@ func openRoomCluster(t *testing.T, options ...func(*Config)) (leader *roomNode, 
 }
 
 func (n *roomNode) exec(t *testing.T, sql string) error {
-	_, err := n.SQL.Exec(timeout(t), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}, nil)
+	_, err := n.SQL.Exec(timeout(t), record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)}), nil)
 	return err
 }
 

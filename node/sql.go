@@ -48,22 +48,22 @@ func (s *SQL) CheckEnabled() error {
 
 // Exec runs statements that write. If one fails, none takes effect. The result contains an SQL result for
 // each statement, except that a long script gets results only for its first statements. A script may also
-// read.
-func (s *SQL) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Result, error) {
-	if err := s.plan(ctx, &x, false); err != nil {
+// read. Exec may rewrite x.
+func (s *SQL) Exec(ctx context.Context, x *record.SQLExec, w *Write) (record.Result, error) {
+	if err := s.plan(ctx, x, false); err != nil {
 		return record.Result{}, err
 	}
-	return s.n.write(ctx, &x, w)
+	return s.n.write(ctx, x, w)
 }
 
 // plan prepares x for the log and validates it. open is true if x is part of an open transaction.
 func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
-	allowed := sqlite.Allowed{Reads: x.Script, Temporary: open}
+	allowed := sqlite.Allowed{Reads: x.IsScript(), Temporary: open}
 	if err := syntax.Plan(x, open); err != nil {
 		return err
 	}
 	if !allowed.Temporary {
-		if err := syntax.InlineTemporary(x.Statements); err != nil {
+		if err := syntax.InlineTemporary(x); err != nil {
 			return err
 		}
 	}
@@ -75,10 +75,10 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allow
 	if err := s.CheckEnabled(); err != nil {
 		return err
 	}
-	if len(x.Statements) == 0 && allowed.Reads {
+	if x.Len() == 0 && allowed.Reads {
 		return fault.New(fault.InvalidArgument, "the script has no statement")
 	}
-	if n := len(x.Statements); n == 0 || n > MaxStatements && !allowed.Reads {
+	if n := x.Len(); n == 0 || n > MaxStatements && !allowed.Reads {
 		return fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d", n, MaxStatements)
 	}
 	if err := s.queries().Validate(ctx, x, allowed); err != nil {
@@ -199,25 +199,6 @@ func (s *SQL) reader(ctx context.Context) (*sqlite.Reader, uint64, error) {
 		return nil, offset, s.fault(ctx, err).At(offset)
 	}
 	return reader, offset, nil
-}
-
-// SQLScript splits a script into the statements of a request.
-func SQLScript(text []byte) (record.SQLExec, error) {
-	statements, err := syntax.Split(string(text))
-	if err == nil {
-		statements, err = syntax.Undump(statements)
-	}
-	return record.SQLExec{Script: true, Statements: statements}, err
-}
-
-// DroppedTables returns the names of the tables that the given statements remove with DROP TABLE.
-func DroppedTables(statements []record.SQLStatement) (tables []string) {
-	for i := range statements {
-		if name, ok := syntax.DroppedTable(&statements[i]); ok {
-			tables = append(tables, name)
-		}
-	}
-	return tables
 }
 
 // Types returns the declared types, if any, of the columns in res, which is the result of the write statement

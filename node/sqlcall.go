@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"iter"
 	"strings"
 	"time"
 
@@ -24,13 +25,17 @@ const leaderWait = 4 * time.Second
 type SQLCall struct {
 	Set, Name string
 	// Bind returns the statements of a text with the values of their parameters. If there are several, at least one
-	// must write. Bind is called again if the text changes.
-	Bind func(text string) ([]record.SQLStatement, error)
+	// must write. Each statement gets its own copy of the values when the sequence yields it. Bind is called again if
+	// the text changes.
+	Bind func(text string) (iter.Seq[record.SQLStatement], error)
 }
 
 // key returns the parameters of sqlText.
-func (c *SQLCall) key() []record.SQLValue {
-	return []record.SQLValue{{Type: record.SQLText, Bytes: []byte(c.Set)}, {Type: record.SQLText, Bytes: []byte(c.Name)}}
+func (c *SQLCall) key() record.SQLParams {
+	return record.NewSQLParams(
+		record.SQLValue{Type: record.SQLText, Bytes: []byte(c.Set)},
+		record.SQLValue{Type: record.SQLText, Bytes: []byte(c.Name)},
+	)
 }
 
 func (c *SQLCall) kind() admission.Kind { return readKind("call", c.Set).With(c.Name) }
@@ -66,10 +71,14 @@ func (c *SQLCall) query(found *record.SQLResult, err error) (record.SQLStatement
 	if err != nil {
 		return record.SQLStatement{}, err
 	}
-	if len(statements) > 1 {
-		return record.SQLStatement{}, sqlite.ErrWrites
+	var query record.SQLStatement
+	for s := range statements {
+		if query.SQL != nil {
+			return record.SQLStatement{}, sqlite.ErrWrites
+		}
+		query = s
 	}
-	return statements[0], nil
+	return query, nil
 }
 
 // CallRows is like Rows for a call. It also returns the query that the call stands for at the offset of the rows.

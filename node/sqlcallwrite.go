@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -32,9 +31,9 @@ func (s *SQL) ExecCall(ctx context.Context, c *SQLCall, w *Write) (record.SQLSta
 	if err != nil {
 		return record.SQLStatement{}, record.Result{}, withoutOperation(err)
 	}
-	last := len(call.exec.Statements) - 1
+	last := call.exec.Len() - 1
 	res.SQL = res.SQL[last:]
-	return call.exec.Statements[last], res, nil
+	return call.exec.Statement(last), res, nil
 }
 
 // callWrite proposes a call until the guard lets it pass.
@@ -48,7 +47,7 @@ type callWrite struct {
 	w    *Write
 
 	attempt callAttempt
-	exec    record.SQLExec // the guard, and the statements of attempt.text
+	exec    *record.SQLExec // the guard, and the statements of attempt.text
 }
 
 // callAttempt is what can differ between two proposals of a call.
@@ -67,7 +66,7 @@ func (c *callWrite) run(ctx context.Context) (record.Result, error) {
 	}
 	for attempts := 1; ; attempts++ {
 		tried, w := c.attempt, c.options()
-		res, err := c.s.n.write(ctx, &c.exec, w)
+		res, err := c.s.n.write(ctx, c.exec, w)
 		switch {
 		case refusedByGuard(&res):
 			c.attempt.key++
@@ -108,10 +107,15 @@ func (c *callWrite) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	params := append(c.call.key(), record.SQLValue{Type: record.SQLBlob, Bytes: []byte(text)})
-	guard := []record.SQLStatement{{SQL: []byte(sqlGuard), Params: params}}
-	c.attempt.text, c.exec.Statements = text, slices.Concat(guard, statements)
-	return c.s.check(ctx, &record.SQLExec{Statements: statements}, sqlite.Allowed{Reads: len(statements) > 1})
+	guard := record.SQLStatement{SQL: []byte(sqlGuard), Params: c.call.key()}
+	guard.Params.Add(record.SQLValue{Type: record.SQLBlob, Bytes: []byte(text)})
+	guarded, own := record.NewSQLExec(guard), record.NewSQLExec()
+	for s := range statements {
+		guarded.Add(s)
+		own.Add(s)
+	}
+	c.attempt.text, c.exec = text, guarded
+	return c.s.check(ctx, own, sqlite.Allowed{Reads: own.Len() > 1})
 }
 
 // prepareLatest is like prepare for the text that the leader has.

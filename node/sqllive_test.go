@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/livequery"
@@ -33,7 +34,7 @@ func newAudience(t *testing.T) *audience {
 }
 
 func (a *audience) write(script string) (offset uint64) {
-	x, err := node.SQLScript([]byte(script))
+	x, err := syntax.Script{Text: []byte(script)}.Record(0)
 	a.check(err)
 	res, err := a.sql.Exec(a.t.Context(), x, &node.Write{})
 	a.check(err)
@@ -102,7 +103,7 @@ func (a *audience) wantRuns(want int64) {
 func selecting(sql string, n int64) (s livequery.Statement) {
 	s.SQL = []byte("SELECT " + sql)
 	if strings.Contains(sql, ":n") {
-		s.Params = []record.SQLValue{{Type: record.SQLInteger, Int: n}}
+		s.Params = record.NewSQLParams(record.SQLValue{Type: record.SQLInteger, Int: n})
 	}
 	return s
 }

@@ -138,8 +138,8 @@ func (t *SQLTransaction) local() sqltx.Handle { return t.s.n.fsm.SQLTransaction(
 
 // Exec is like SQL.Exec, but runs within the transaction and also accepts a savepoint statement. If the
 // statements fail, the transaction stays open, unless they exceed a limit or roll it back.
-func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Result, error) {
-	op, data, err := t.encode(ctx, &x)
+func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) (record.Result, error) {
+	op, data, err := t.encode(ctx, x)
 	if err != nil {
 		return record.Result{}, err
 	}
@@ -194,8 +194,8 @@ func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []by
 // Redo writes a draft to the log. A draft is a statement whose result the client received before the statement
 // was replicated. The logged statement keeps that original result. x must be the argument of the original Exec
 // call, and t.After and t.Salt what the call set. All earlier drafts must already be in the log.
-func (t *SQLTransaction) Redo(ctx context.Context, x record.SQLExec, w *Write) (offset uint64, err error) {
-	op, data, err := t.encode(ctx, &x)
+func (t *SQLTransaction) Redo(ctx context.Context, x *record.SQLExec, w *Write) (offset uint64, err error) {
+	op, data, err := t.encode(ctx, x)
 	if err != nil {
 		return 0, err
 	}
@@ -215,8 +215,9 @@ func (t *SQLTransaction) Flush(ctx context.Context) (offset uint64, err error) {
 }
 
 func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.SQLStepOp, []byte, error) {
-	if len(x.Statements) == 1 && len(x.Statements[0].Params) == 0 {
-		if op, name := syntax.ParseSavepoint(x.Statements[0].SQL); op != record.StepExec {
+	if x.Len() == 1 {
+		s := x.Statement(0)
+		if op, name := syntax.ParseSavepoint(s.SQL); op != record.StepExec && s.Params.Len() == 0 {
 			return op, []byte(name), nil
 		}
 	}

@@ -105,7 +105,7 @@ func TestOverlappingReadersLetWALRestart(t *testing.T) {
 			n := open(t, func(s *settings) { s.SQL.Open, s.SQL.RehearsalTime = true, time.Minute })
 			ctx := timeout(t)
 			exec := func(sql string) {
-				x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+				x := record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
 				if _, err := n.SQL.Exec(ctx, x, nil); err != nil {
 					t.Fatal(err)
 				}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"iter"
 	"strings"
 	"unicode/utf8"
 
@@ -52,7 +53,7 @@ func CheckSetName(name string) error {
 }
 
 // Bind is like Statement.Bind for sql, which is the text that has the given name in the set.
-func (s *Set) Bind(name, sql string, object jsontext.Value) ([]record.SQLStatement, error) {
+func (s *Set) Bind(name, sql string, object jsontext.Value) (iter.Seq[record.SQLStatement], error) {
 	text, err := s.texts.parse(name, sql)
 	if err == nil {
 		err = text.checkSigned(s.signed)

@@ -3,6 +3,7 @@ package access
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -87,7 +88,7 @@ func TestSignedParamsOfSets(t *testing.T) {
 		{provided, ":_claim_photo", text(`{"blob":"AQI"}`)},
 	} {
 		bound, err := tt.set.Bind("s", "SELECT "+tt.param, nil)
-		if err != nil || !reflect.DeepEqual(bound[0].Params, []record.SQLValue{tt.want}) {
+		if err != nil || !reflect.DeepEqual(slices.Collect(bound)[0].Params, record.NewSQLParams(tt.want)) {
 			t.Errorf("%s: %+v, %v; want only %+v", tt.param, bound, err, tt.want)
 		}
 	}
@@ -103,14 +104,18 @@ func FuzzText(f *testing.F) {
 		f.Add(sql)
 	}
 	f.Fuzz(func(t *testing.T, sql string) {
-		statements, _ := newProviderSet("app", "ann", nil).Bind("s", sql, []byte(`{"a":1}`))
-		for _, s := range statements {
+		statements, err := newProviderSet("app", "ann", nil).Bind("s", sql, []byte(`{"a":1}`))
+		if err != nil {
+			return
+		}
+		for s := range statements {
+			values := slices.Collect(s.Params.All)
 			if n := syntax.Count(string(s.SQL)); n != 1 {
 				t.Fatalf("%q has %d statements", s.SQL, n)
 			}
 			for i, param := range syntax.ParamNames(string(s.SQL)) {
-				if fromBearer := s.Params[i].Int == 1; fromBearer != (param[1:] == "a") {
-					t.Fatalf("%s of %q is %+v", param, s.SQL, s.Params[i])
+				if fromBearer := values[i].Int == 1; fromBearer != (param[1:] == "a") {
+					t.Fatalf("%s of %q is %+v", param, s.SQL, values[i])
 				}
 			}
 		}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -100,10 +101,11 @@ func FuzzSQLClaim(f *testing.F) {
 			if err != nil {
 				continue
 			}
+			values := slices.Collect(bound.Params.All)
 			for i, param := range syntax.ParamNames(string(bound.SQL)) {
-				fromBearer := string(bound.Params[i].Bytes) == marker
+				fromBearer := string(values[i].Bytes) == marker
 				if fromBearer == (param[1] == '_') || fromBearer && param[1:] != name {
-					t.Fatalf("%s of %q is %+v", param, bound.SQL, bound.Params[i])
+					t.Fatalf("%s of %q is %+v", param, bound.SQL, values[i])
 				}
 			}
 		}

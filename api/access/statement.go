@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -46,7 +47,7 @@ func (s *Statement) signed(name string) (record.SQLValue, bool) {
 }
 
 // Bind returns the statement with the values of its parameters, given the JSON object that the bearer has sent, or nil.
-// It ignores values that the statement does not use. The caller must not modify the bytes of the text or of the values.
+// It ignores values that the statement does not use. The caller must not modify the bytes of the text.
 func (s *Statement) Bind(object jsontext.Value) (record.SQLStatement, error) {
 	if s.unusable != nil {
 		return record.SQLStatement{}, fault.New(fault.InvalidArgument, "%v", s.unusable)
@@ -55,5 +56,5 @@ func (s *Statement) Bind(object jsontext.Value) (record.SQLStatement, error) {
 	if err != nil {
 		return record.SQLStatement{}, err
 	}
-	return statements[0], nil
+	return slices.Collect(statements)[0], nil
 }

@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -22,8 +23,6 @@ const maxTextStatements = 1023
 type Text struct {
 	name  string
 	parts []textPart
-	// used holds the names of all parameters, without their prefixes.
-	used syntax.ParamKeys
 }
 
 // textPart is one statement of a Text.
@@ -39,12 +38,12 @@ type signedParams func(name string) (value record.SQLValue, ok bool)
 // ParseText checks and splits the text that has the given name in a set. A text is one query, or statements that read
 // and change rows, of which at least one writes. ParseText does not compile the statements.
 func ParseText(name, sql string) (*Text, error) {
+	if n := syntax.Count(sql); n == 0 || n > maxTextStatements {
+		return nil, fmt.Errorf("the text of %s must have 1 to %d statements, but has %d", name, maxTextStatements, n)
+	}
 	statements, err := splitText(name, sql)
 	if err != nil {
 		return nil, err
-	}
-	if n := len(statements); n == 0 || n > maxTextStatements {
-		return nil, fmt.Errorf("the text of %s must have 1 to %d statements, but has %d", name, maxTextStatements, n)
 	}
 	for _, s := range statements {
 		switch word := syntax.FirstWord(string(s.SQL)); word {
@@ -81,14 +80,11 @@ func splitText(name, sql string) ([]record.SQLStatement, error) {
 
 // newText fails unless each parameter of the statements can get its value from either a token or a request.
 func newText(name string, statements []record.SQLStatement) (*Text, error) {
-	t := &Text{name: name, used: syntax.ParamKeys{}}
+	t := &Text{name: name}
 	for _, s := range statements {
 		params, err := namedParams(string(s.SQL))
 		if err != nil {
 			return nil, fmt.Errorf("the statement %s %w", name, err)
-		}
-		for _, param := range params {
-			t.used[param[1:]] = struct{}{}
 		}
 		t.parts = append(t.parts, textPart{s.SQL, params})
 	}
@@ -123,11 +119,24 @@ func (t *Text) Writes() bool {
 
 // Statements returns the statements of t, with NULL for each parameter. The caller must not modify the bytes of the SQL.
 func (t *Text) Statements() []record.SQLStatement {
-	statements := make([]record.SQLStatement, len(t.parts))
-	for i, part := range t.parts {
-		statements[i] = record.SQLStatement{SQL: part.sql, Params: make([]record.SQLValue, len(part.params))}
+	null := func(string) (record.SQLValue, bool) { return record.SQLValue{}, true }
+	return slices.Collect(t.statements(null))
+}
+
+// statements yields the statements of t. values must have a value for the name of each parameter, without its prefix.
+func (t *Text) statements(values syntax.NamedValues) iter.Seq[record.SQLStatement] {
+	return func(yield func(record.SQLStatement) bool) {
+		for _, part := range t.parts {
+			s := record.SQLStatement{SQL: part.sql}
+			for _, param := range part.params {
+				value, _ := values(param[1:])
+				s.Params.Add(value)
+			}
+			if !yield(s) {
+				return
+			}
+		}
 	}
-	return statements
 }
 
 // checkSigned returns an error if t has a parameter that only a token may set, and the token does not.
@@ -145,7 +154,7 @@ func (t *Text) checkSigned(signed signedParams) error {
 
 // bind returns the statements with the values of their parameters, given the JSON object that the bearer has sent, or
 // nil. It ignores values that t does not use. signed must have passed checkSigned.
-func (t *Text) bind(object jsontext.Value, signed signedParams) ([]record.SQLStatement, error) {
+func (t *Text) bind(object jsontext.Value, signed signedParams) (iter.Seq[record.SQLStatement], error) {
 	for name := range wire.Members(object) {
 		if !isBearerParam(name) {
 			return nil, fault.New(fault.InvalidArgument,
@@ -153,26 +162,25 @@ func (t *Text) bind(object jsontext.Value, signed signedParams) ([]record.SQLSta
 				wire.Clip(name))
 		}
 	}
-	sent, err := wire.DecodeNamedSQLParams(object, t.used.Has)
+	sent, err := wire.DecodeNamedSQLParams(object)
 	if err != nil {
 		return nil, err
 	}
-	statements := t.Statements()
-	for i, part := range t.parts {
-		for j, param := range part.params {
-			name := param[1:]
-			value, ok := sent[name]
-			if isSignedParam(name) {
-				value, ok = signed(name)
-			}
-			if !ok {
+	values := func(name string) (record.SQLValue, bool) {
+		if isSignedParam(name) {
+			return signed(name)
+		}
+		return sent.Get(name)
+	}
+	for _, part := range t.parts {
+		for _, param := range part.params {
+			if _, ok := values(param[1:]); !ok {
 				return nil, fault.New(fault.InvalidArgument,
-					"params has no %q, which the statement %s needs for %s", name, t.name, param)
+					"params has no %q, which the statement %s needs for %s", param[1:], t.name, param)
 			}
-			statements[i].Params[j] = value
 		}
 	}
-	return statements, nil
+	return t.statements(values), nil
 }
 
 // IsStatementName reports whether name is an ASCII letter followed by letters, digits and underscores.

@@ -153,7 +153,10 @@ func (b *batchRun) writesBeforeEnd(ctx context.Context, i int) bool {
 // last argument is the prepared statement of step i.
 func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 	for {
-		group, _ := b.gather(ctx, i, []*statement{first}, b.s.Tx.ID != "")
+		group, _, err := b.gather(ctx, i, []*statement{first}, b.s.Tx.ID != "")
+		if err != nil {
+			return err
+		}
 		results, err := b.s.write(ctx, group...)
 		if err == nil {
 			copy(b.results[i:], results)
@@ -181,7 +184,10 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 // transaction tries to run a whole transaction, from the BEGIN at step i to its COMMIT, as a single log
 // record.
 func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error) {
-	group, next := b.gather(ctx, i, []*statement{nil}, true)
+	group, next, err := b.gather(ctx, i, []*statement{nil}, true)
+	if err != nil {
+		return true, err
+	}
 	if len(group) == 1 || next == nil || next.Verb != syntax.VerbCommit {
 		return false, nil
 	}
@@ -201,7 +207,10 @@ func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error
 // gather appends further steps to a group of statements that begins at step i. A step can join the group if it
 // is a write, and if its only condition is that the previous step has succeeded. If gather stops at a step only
 // because that step is not a write, such as a COMMIT, it returns the step's statement as its second result.
-func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx bool) (_ []*statement, next *statement) {
+// It fails if the group finds no memory.
+func (b *batchRun) gather(
+	ctx context.Context, i int, group []*statement, inTx bool,
+) (_ []*statement, next *statement, err error) {
 	for size := 0; i >= b.groupFrom && len(group) < maxGroup && size < maxGroupBytes; {
 		j := i + len(group)
 		if j == len(b.steps) || j == b.splitAt || !b.steps[j].Condition.follows(j, inTx) {
@@ -212,15 +221,20 @@ func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx b
 			break
 		}
 		if st.Verb != syntax.VerbWrite {
-			return group, st
+			return group, st, nil
 		}
 		group = append(group, st)
 		size += len(st.SQL)
-		for _, p := range st.Params {
+		for p := range st.Params.All {
 			size += len(p.Bytes) + 8
 		}
+		if reserve := b.s.db.ReserveWrite; reserve != nil {
+			if err := reserve(size, b.s.Tx.ID != ""); err != nil {
+				return nil, nil, err
+			}
+		}
 	}
-	return group, nil
+	return group, nil, nil
 }
 
 // follows reports whether c, the condition of step i, holds if and only if the previous step has succeeded.

@@ -116,7 +116,7 @@ func holdsOn(db *sqlite3.Conn, cond object, outcomes []string) bool {
 func TestWritesShareRecords(t *testing.T) {
 	c := connect(t)
 	for _, tt := range []struct{ statements, requests int }{{100, 1}, {2500, 3}} {
-		c.Executed = func(string, []record.SQLStatement, error) { tt.requests-- }
+		c.Executed = func(string, *record.SQLExec, error) { tt.requests-- }
 		c.batch(atomic(slices.Repeat([]string{"INSERT INTO t DEFAULT VALUES"}, tt.statements)...))
 		if tt.requests != 0 {
 			t.Errorf("%d statements took %d requests too many", tt.statements, -tt.requests)

@@ -145,19 +145,20 @@ func (d *database) exec(
 	ctx context.Context, tx string, statements ...record.SQLStatement,
 ) (results []record.SQLResult, err error) {
 	d.wrote = true
+	x := record.NewSQLExec(statements...)
 	run := d.DB.Exec
 	if tx != "" {
 		t := d.transaction(tx)
 		run, t.MayDraft = t.Exec, true
 	}
 	err = d.retryWrite(ctx, func(ctx context.Context, w *node.Write) (uint64, error) {
-		// Pass a copy, because run modifies the statements.
-		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}, w)
+		attempt := *x // Pass a copy, because run may rewrite the statements.
+		res, err := run(ctx, &attempt, w)
 		results = res.SQL
 		return res.Offset, err
 	})
 	if d.Executed != nil {
-		d.Executed(tx, statements, err)
+		d.Executed(tx, x, err)
 	}
 	if err == nil && len(results) != len(statements) {
 		return nil, fault.New(fault.Internal, "%d statements have %d results", len(statements), len(results))

@@ -47,7 +47,10 @@ type Client struct {
 
 	// Executed, if not nil, is called after write statements have run, with their transaction id and their
 	// error.
-	Executed func(tx string, statements []record.SQLStatement, err error)
+	Executed func(tx string, x *record.SQLExec, err error)
+	// ReserveWrite, if not nil, is called as writes are combined into one record, with the size that they have reached.
+	// That size can exceed the body's, because a stored text can be used many times. inTx is true if a transaction is open.
+	ReserveWrite func(size int, inTx bool) error
 	// Reserve, if not nil, is called with the approximate size of the response before it is encoded. If the request
 	// is repeatable, because it has not tried to write and no transaction spans other requests, Reserve may fail it.
 	Reserve func(size int64, repeatable bool) error

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -190,7 +191,7 @@ func FuzzParse(f *testing.F) {
 				if st, err := b.s.prepare(t.Context(), step.Stmt); err == nil {
 					syntax.ParamNames(string(st.SQL))
 					res := result{wantRows: true}
-					if res.Row(st.Params); !json.Valid(res.Rows[0]) {
+					if res.Row(slices.Collect(st.Params.All)); !json.Valid(res.Rows[0]) {
 						t.Fatalf("invalid JSON: %s", res.Rows[0])
 					}
 				}

@@ -33,12 +33,12 @@ func (l *list[T]) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	return decodeElements(dec, func(element *T) { *l = append(*l, *element) })
 }
 
-// args is like a list of values, but keeps only their decoded form, which is half as large.
-type args []record.SQLValue
+// args is like a list of values, but keeps them in the compact form that the log uses.
+type args struct{ record.SQLParams }
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (a *args) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	return decodeElements(dec, func(v *value) { *a = append(*a, v.decoded) })
+	return decodeElements(dec, func(v *value) { a.Add(v.decoded) })
 }
 
 // decodeElements reads an array or null, and passes each element to add after validating it.
@@ -145,8 +145,7 @@ func (s *stmt) wantsRows() bool { return s.WantRows == nil || *s.WantRows }
 // positional arguments, and may omit the prefix of the name, such as ":". Named arguments that sql does not
 // use are ignored.
 func (s *stmt) bind(sql string) (record.SQLStatement, error) {
-	bound := record.SQLStatement{SQL: []byte(sql), Params: make([]record.SQLValue, len(s.Args))}
-	copy(bound.Params, s.Args)
+	bound := record.SQLStatement{SQL: []byte(sql), Params: s.Args.SQLParams}
 	if len(s.NamedArgs) == 0 {
 		return bound, nil
 	}
@@ -154,20 +153,22 @@ func (s *stmt) bind(sql string) (record.SQLStatement, error) {
 	for i := range s.NamedArgs {
 		named[s.NamedArgs[i].Name] = &s.NamedArgs[i].Value
 	}
+	values := slices.Collect(s.Args.All)
 	for i, name := range syntax.ParamNames(sql) {
 		v := named[name]
 		if v == nil && name != "" {
 			v = named[name[1:]]
 		}
 		switch {
-		case v != nil && i < len(s.Args):
-			bound.Params[i] = v.decoded
+		case v != nil && i < s.Args.Len():
+			values[i] = v.decoded
 		case v != nil:
-			bound.Params = append(bound.Params, v.decoded)
-		case i >= len(s.Args):
+			values = append(values, v.decoded)
+		case i >= s.Args.Len():
 			return bound, refuse("there is no argument for parameter %d %.100s", i+1, name)
 		}
 	}
+	bound.Params = record.NewSQLParams(values...)
 	return bound, nil
 }
 

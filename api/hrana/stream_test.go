@@ -123,7 +123,7 @@ func TestRetriedWriteRunsOnce(t *testing.T) {
 	d := database{Client: c.Client}
 	failures := []fault.Code{fault.Timeout, fault.NoLeader, fault.Overloaded, fault.StaleRead}
 	err := d.retryWrite(nodetest.Timeout(t), func(ctx context.Context, w *node.Write) (uint64, error) {
-		res, err := c.DB.Exec(ctx, record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT INTO t DEFAULT VALUES")}}}, w)
+		res, err := c.DB.Exec(ctx, record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t DEFAULT VALUES")}), w)
 		if len(failures) > 0 {
 			err, failures = fault.New(failures[0], "the answer is lost"), failures[1:]
 		}

@@ -29,7 +29,7 @@ func CheckNames(text []byte) error {
 			if len(names) == cap(names) {
 				names = slices.Grow(names, roomForNames(text[i:], len(names)))
 			}
-			names = append(names, nameRef(maphash.Bytes(seed, Unquote(quoted))<<32|uint64(offset)))
+			names = append(names, newNameRef(maphash.Bytes(seed, Unquote(quoted)), offset))
 		case '{':
 			starts = append(starts, len(names))
 		case '}':
@@ -52,8 +52,10 @@ func roomForNames(rest []byte, n int) int {
 	return min(bytes.Count(rest, []byte(":")), len(rest)/len(`"":0,`)+1)
 }
 
-// nameRef refers to a name in a JSON text. Its upper half is a hash of the name, and its lower half is the offset.
+// nameRef refers to a name in a text. Its upper half is a hash of the name, and its lower half is the offset.
 type nameRef uint64
+
+func newNameRef(hash uint64, offset int) nameRef { return nameRef(hash<<32 | uint64(offset)) }
 
 func (r nameRef) hash() uint32   { return uint32(r >> 32) }
 func (r nameRef) offset() uint32 { return uint32(r) }

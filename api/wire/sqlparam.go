@@ -3,6 +3,8 @@ package wire
 import (
 	"bytes"
 	"encoding/base64"
+	"hash/maphash"
+	"slices"
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -35,20 +37,44 @@ func DecodeSQLParam(v jsontext.Value) (record.SQLValue, error) {
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
 }
 
-// DecodeNamedSQLParams decodes an object of named SQL parameters. It checks all values, but returns only the values
-// whose names are used, so that other names take no memory.
-func DecodeNamedSQLParams(object jsontext.Value, used func(name []byte) bool) (map[string]record.SQLValue, error) {
-	named := map[string]record.SQLValue{}
+// NamedSQLParams is a decoded object of named SQL parameters. It takes about as much memory as the JSON, whereas a map
+// would take ten times as much.
+type NamedSQLParams struct {
+	seed    maphash.Seed
+	entries []byte    // each name, followed by its encoded value
+	index   []nameRef // the entries, ordered by the hashes of their names
+}
+
+// DecodeNamedSQLParams decodes an object of named SQL parameters. A nil object has no parameters.
+func DecodeNamedSQLParams(object jsontext.Value) (*NamedSQLParams, error) {
+	count := 0
+	for range Members(object) {
+		count++
+	}
+	p := &NamedSQLParams{seed: maphash.MakeSeed(), entries: make([]byte, 0, len(object)), index: make([]nameRef, 0, count)}
 	for name, v := range Members(object) {
-		p, err := DecodeSQLParam(v)
+		value, err := DecodeSQLParam(v)
 		if err != nil {
 			return nil, err
 		}
-		if used(name) {
-			named[string(name)] = p
+		p.index = append(p.index, newNameRef(maphash.Bytes(p.seed, name), len(p.entries)))
+		p.entries = value.Append(record.AppendBytes(p.entries, name))
+	}
+	slices.Sort(p.index)
+	return p, nil
+}
+
+// Get returns the value with the given name. The caller must not modify its bytes.
+func (p *NamedSQLParams) Get(name string) (value record.SQLValue, ok bool) {
+	first := newNameRef(maphash.String(p.seed, name), 0)
+	i, _ := slices.BinarySearch(p.index, first)
+	for ; i < len(p.index) && p.index[i].hash() == first.hash(); i++ {
+		entry := record.NewReader(p.entries[p.index[i].offset():])
+		if string(entry.Bytes("name")) == name {
+			return entry.SQLValue("value"), true
 		}
 	}
-	return named, nil
+	return record.SQLValue{}, false
 }
 
 var errParamType = fault.New(fault.InvalidArgument,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func TestTokenWithStatements(t *testing.T) {
 		t.Fatalf("%+v, %v, %q", token, err, stderr)
 	}
 	bound, err := token.Statement("mine").Bind(nil)
-	if err != nil || string(bound.SQL) != mine || bound.Params[0].Int != 9007199254740993 {
+	if err != nil || string(bound.SQL) != mine || slices.Collect(bound.Params.All)[0].Int != 9007199254740993 {
 		t.Errorf("%+v, %v", bound, err)
 	}
 
@@ -39,8 +40,11 @@ func TestTokenWithSet(t *testing.T) {
 		t.Fatalf("%+v, %v, %q", token, err, stderr)
 	}
 	bound, err := token.Set().Bind("s", "SELECT :_sub, :_team", nil)
-	if err != nil || string(bound[0].Params[0].Bytes) != "ann" || bound[0].Params[1].Int != 7 {
-		t.Errorf("%+v, %v", bound, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if values := slices.Collect(slices.Collect(bound)[0].Params.All); string(values[0].Bytes) != "ann" || values[1].Int != 7 {
+		t.Errorf("%+v", values)
 	}
 }
 

@@ -106,8 +106,8 @@ func (p *player) exec(sql string) {
 	p.wrote(p.writer.SQL.Exec(nodetest.Timeout(p.t), statement(sql), nil))
 }
 
-func statement(sql string) record.SQLExec {
-	return record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+func statement(sql string) *record.SQLExec {
+	return record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
 }
 
 func key(i int) string { return fmt.Sprintf("key%02d", i) }

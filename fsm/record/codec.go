@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -22,6 +23,12 @@ func AppendBytes[T ~string | ~[]byte](dst []byte, b T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b)))
 	return append(dst, b...)
 }
+
+// sizeOfUint returns the number of bytes that AppendUint appends for v.
+func sizeOfUint(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
+
+// sizeOfBytes returns the number of bytes that AppendBytes appends for b.
+func sizeOfBytes(b []byte) int { return sizeOfUint(uint64(len(b))) + len(b) }
 
 // appendStrings appends the number of strings, and then each as a byte string.
 func appendStrings(dst []byte, list []string) []byte {
@@ -54,6 +61,12 @@ func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
 // Len returns the number of unread bytes, or 0 after an error.
 func (r *Reader) Len() int { return len(r.b) }
+
+// since returns the bytes that have been read since start was the unread input. No read must have failed.
+func (r *Reader) since(start []byte) []byte {
+	n := len(start) - len(r.b)
+	return start[:n:n]
+}
 
 func (r *Reader) fail(what string) {
 	if r.err == nil {

@@ -77,7 +77,7 @@ func TestFrees(t *testing.T) {
 	sql := func(statements ...string) []byte {
 		x := SQLExec{}
 		for _, s := range statements {
-			x.Statements = append(x.Statements, SQLStatement{SQL: []byte(s)})
+			x.Add(SQLStatement{SQL: []byte(s)})
 		}
 		return x.Append(nil)
 	}

@@ -18,7 +18,8 @@
 //	plan.go, selection.go            precomputed matches and indexes for updates and deletes by filter
 //	vector.go, float.go              records that write vectors; the encoding of floats
 //	vectorbatch.go, vectorupdate.go  batches and partial updates of vectors
-//	sql.go, sqlchanges.go            SQL records, and the rows that they changed
+//	sql.go, sqlvalue.go              SQL records, and their parameters
+//	sqlresult.go, sqlchanges.go      the results of SQL, and the rows that it has changed
 //	sqllimits.go, schedule.go        limits on the cost of SQL; the leader's decisions about slow SQL
 //	tx.go, sqltx.go                  transactions across data models; SQL transactions
 //	bounds.go, checksum.go           records that set memory limits and request checksums

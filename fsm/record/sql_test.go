@@ -24,13 +24,13 @@ func scriptSamples() []sample {
 		return sampleOf(name, r, record.DecodeResult)
 	}
 	return []sample{
-		sampleOf("script", record.SQLExec{Script: true, Statements: []record.SQLStatement{
-			{SQL: []byte("PRAGMA foreign_keys=OFF"), Action: record.SQLForeignKeysOff},
-			{SQL: []byte("BEGIN"), Action: record.SQLSkip},
-			{SQL: []byte("INSERT INTO t VALUES (?)"), Params: sqlValues()},
-			{SQL: []byte("PRAGMA defer_foreign_keys=ON"), Action: record.SQLDeferForeignKey},
-			{SQL: []byte("PRAGMA foreign_keys=ON"), Action: record.SQLForeignKeysOn},
-		}}, record.DecodeSQLExec),
+		sampleOf("script", *record.NewSQLScript(
+			record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=OFF"), Action: record.SQLForeignKeysOff},
+			record.SQLStatement{SQL: []byte("BEGIN"), Action: record.SQLSkip},
+			record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (?)"), Params: record.NewSQLParams(sqlValues()...)},
+			record.SQLStatement{SQL: []byte("PRAGMA defer_foreign_keys=ON"), Action: record.SQLDeferForeignKey},
+			record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=ON"), Action: record.SQLForeignKeysOn},
+		), record.DecodeSQLExec),
 		result("script done", record.Result{Offset: 42, SQLTotal: total, SQL: []record.SQLResult{{}, {RowsAffected: 1, LastInsertID: 7, Columns: []string{"a"}}}}),
 		result("script refused", record.Result{Offset: 9, Fault: refused}),
 	}
@@ -77,12 +77,12 @@ func sqlValues() []record.SQLValue {
 
 func sqlRecordSamples() []sample {
 	exec := func(name string, statements ...record.SQLStatement) sample {
-		return sampleOf(name, record.SQLExec{Statements: statements}, record.DecodeSQLExec)
+		return sampleOf(name, *record.NewSQLExec(statements...), record.DecodeSQLExec)
 	}
 	create := record.SQLStatement{SQL: []byte("CREATE TABLE t(x)")}
 	return []sample{
 		exec("sql exec", create),
-		exec("sql exec of several", create, record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (?)"), Params: sqlValues()}),
+		exec("sql exec of several", create, record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (?)"), Params: record.NewSQLParams(sqlValues()...)}),
 		exec("sql exec of none"),
 	}
 }
@@ -138,9 +138,44 @@ func TestDecodeSQLRefuses(t *testing.T) {
 
 // TestSQLNaN checks that NaN is encoded as NULL, because SQL has no NaN.
 func TestSQLNaN(t *testing.T) {
-	x := record.SQLExec{Statements: []record.SQLStatement{{Params: []record.SQLValue{{Type: record.SQLReal, Real: math.NaN()}}}}}
+	x := record.NewSQLExec(record.SQLStatement{Params: record.NewSQLParams(record.SQLValue{Type: record.SQLReal, Real: math.NaN()})})
 	got, err := record.DecodeSQLExec(x.Append(nil))
-	if err != nil || got.Statements[0].Params[0].Type != record.SQLNull {
+	if err != nil || slices.Collect(got.Statement(0).Params.All)[0].Type != record.SQLNull {
 		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// TestSQLStaysEncoded checks that a record takes no memory for its statements and parameters, however many it has.
+func TestSQLStaysEncoded(t *testing.T) {
+	const statements, params = 1000, 100
+	s := record.SQLStatement{SQL: []byte("a"), Params: record.NewSQLParams(make([]record.SQLValue, params)...)}
+	rec := record.Encode(record.NewSQLScript(slices.Repeat([]record.SQLStatement{s}, statements)...))
+	if cap(rec) > len(rec)+100 {
+		t.Errorf("a record of %d bytes takes %d", len(rec), cap(rec))
+	}
+	var values int
+	allocations := testing.AllocsPerRun(1, func() {
+		values = 0
+		x, _ := record.DecodeSQLExec(rec)
+		for _, s := range x.All {
+			for range s.Params.All {
+				values++
+			}
+		}
+	})
+	if allocations > 10 || values != statements*params {
+		t.Errorf("reading %d values took %.0f allocations", values, allocations)
+	}
+}
+
+func TestSQLValueSize(t *testing.T) {
+	values := append(sqlValues(), record.SQLValue{Type: record.SQLReal, Real: math.NaN()})
+	for shift := range 64 {
+		values = append(values, record.SQLValue{Type: record.SQLInteger, Int: 1 << shift})
+	}
+	for _, v := range values {
+		if encoded := v.Append(nil); v.Size() != len(encoded) {
+			t.Errorf("%+v has the size %d, but is encoded as %x", v, v.Size(), encoded)
+		}
 	}
 }

@@ -66,19 +66,16 @@ const (
 // SQLKey is the encoded primary key of a row. Layout: name and value of each column.
 type SQLKey string
 
-// AppendSQLValue appends an encoded value to dst.
-func AppendSQLValue(dst []byte, v SQLValue) []byte { return v.append(dst) }
-
 // AppendSQLKey appends a column to an encoded key.
 func AppendSQLKey(key []byte, column string, v SQLValue) []byte {
-	return v.append(AppendBytes(key, column))
+	return v.Append(AppendBytes(key, column))
 }
 
 // Columns returns the names and values of the key's columns, in the order of its declaration.
 func (k SQLKey) Columns() iter.Seq2[[]byte, SQLValue] {
 	return func(yield func([]byte, SQLValue) bool) {
 		for r := (Reader{b: []byte(k)}); r.Len() > 0 && r.err == nil; {
-			if !yield(r.Bytes("key column"), r.sqlValue("key value")) {
+			if !yield(r.Bytes("key column"), r.SQLValue("key value")) {
 				return
 			}
 		}
@@ -90,7 +87,7 @@ func (r *Reader) sqlKey() SQLKey {
 	columns := Reader{b: key}
 	for columns.Len() > 0 && columns.err == nil {
 		columns.Bytes("key column")
-		columns.sqlValue("key value")
+		columns.SQLValue("key value")
 	}
 	if len(key) == 0 || columns.err != nil {
 		r.fail("key of a row")

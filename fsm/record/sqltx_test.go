@@ -6,14 +6,14 @@ import (
 )
 
 func sqlTxSamples() []sample {
-	expecting := record.SQLExec{Statements: []record.SQLStatement{
-		{SQL: []byte("DELETE FROM a")}, {SQL: []byte("DELETE FROM b"), ExpectRows: record.Some(300)}, {SQL: []byte("DELETE FROM c"), ExpectRows: record.Some(0)},
-	}}
+	expecting := record.NewSQLExec(
+		record.SQLStatement{SQL: []byte("DELETE FROM a")}, record.SQLStatement{SQL: []byte("DELETE FROM b"), ExpectRows: record.Some(300)}, record.SQLStatement{SQL: []byte("DELETE FROM c"), ExpectRows: record.Some(0)},
+	)
 	step := record.SQLStep{Transaction: 1<<63 + 5, Owner: []byte("ann"), Op: record.StepRelease, Data: []byte("s1")}
 	queued := record.Queued{Waiter: 77, WaitMS: 29000, Record: record.Encode(&record.Versioned{Format: 7, Record: record.Encode(&step)})}
 	unique := &fault.Error{Code: fault.SQLite, Message: "UNIQUE constraint failed: t.a", SQLiteCode: "SQLITE_CONSTRAINT_UNIQUE", Operation: 1, HasOperation: true}
 	return []sample{
-		sampleOf("expect rows", expecting, record.DecodeSQLExec),
+		sampleOf("expect rows", *expecting, record.DecodeSQLExec),
 		sampleOf("begin", record.SQLBegin{Owner: []byte("ann"), Mode: record.SQLDeferred, TimeoutMS: 5000}, record.DecodeSQLBegin),
 		sampleOf("step", step, record.DecodeSQLStep),
 		sampleOf("advance", record.SQLAdvance{Withdraw: 77, Ends: []record.SQLEnd{{Transaction: 1<<63 + 5, Activity: 3}}}, record.DecodeSQLAdvance),

@@ -19,7 +19,7 @@ func limitsSamples() []sample {
 }
 
 func captureSamples() []sample {
-	exec := record.Encode(&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("DELETE FROM t")}}})
+	exec := record.Encode(record.NewSQLExec(record.SQLStatement{SQL: []byte("DELETE FROM t")}))
 	return []sample{{
 		name: "capture row changes", value: exec, bytes: record.CaptureRowChanges(exec),
 		decode: func(b []byte) (any, []byte, error) { return b[1:], record.CaptureRowChanges(b[1:]), nil },

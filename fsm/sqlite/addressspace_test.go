@@ -20,7 +20,7 @@ func TestWriterWithLittleAddressSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := func(sql string) (refused bool, err error) {
-		_, f, err := w.exec(operation{x: &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}})
+		_, f, err := w.exec(operation{x: record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})})
 		return f != nil, err
 	}
 	nested := "INSERT INTO t SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 300) + "t" + strings.Repeat(")", 300)

@@ -65,7 +65,7 @@ func (l *changeLog) begin(op operation) {
 	l.keyed = op.rules.primaryKeys
 	l.digests = op.rules.digestsRows
 	if l.exact = op.rules.exactTables; l.exact {
-		l.drops = lastDrops(op.x.Statements)
+		l.drops = lastDrops(op.x)
 	}
 	l.c.db.PreUpdateHook(l.row)
 }

@@ -141,9 +141,9 @@ func TestChangesOfCachedStatements(t *testing.T) {
 	const remove = "DELETE FROM p WHERE id > 0"
 	for name, before := range map[string]func(*replica){
 		"without foreign keys": func(r *replica) {
-			script := record.SQLExec{Script: true, Statements: []record.SQLStatement{
-				{Action: record.SQLForeignKeysOff}, stmt(remove), stmt("INSERT INTO p VALUES (1)"),
-			}}
+			script := record.NewSQLScript(
+				record.SQLStatement{Action: record.SQLForeignKeysOff}, stmt(remove), stmt("INSERT INTO p VALUES (1)"),
+			)
 			r.stage(script.Append(nil))
 		},
 		"in a refused record": func(r *replica) { r.stage(statements("DROP TABLE c; " + remove + "; DELETE FROM none")) },

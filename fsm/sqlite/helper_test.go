@@ -64,15 +64,15 @@ func stmt(sql string, params ...any) record.SQLStatement {
 	for _, p := range params {
 		switch v := p.(type) {
 		case nil:
-			s.Params = append(s.Params, record.SQLValue{})
+			s.Params.Add(record.SQLValue{})
 		case int:
-			s.Params = append(s.Params, record.SQLValue{Type: record.SQLInteger, Int: int64(v)})
+			s.Params.Add(record.SQLValue{Type: record.SQLInteger, Int: int64(v)})
 		case float64:
-			s.Params = append(s.Params, record.SQLValue{Type: record.SQLReal, Real: v})
+			s.Params.Add(record.SQLValue{Type: record.SQLReal, Real: v})
 		case string:
-			s.Params = append(s.Params, record.SQLValue{Type: record.SQLText, Bytes: []byte(v)})
+			s.Params.Add(record.SQLValue{Type: record.SQLText, Bytes: []byte(v)})
 		case []byte:
-			s.Params = append(s.Params, record.SQLValue{Type: record.SQLBlob, Bytes: v})
+			s.Params.Add(record.SQLValue{Type: record.SQLBlob, Bytes: v})
 		default:
 			panic(fmt.Sprintf("parameter of type %T", p))
 		}
@@ -82,7 +82,7 @@ func stmt(sql string, params ...any) record.SQLStatement {
 
 // rec encodes one record of statements.
 func rec(statements ...record.SQLStatement) []byte {
-	return (&record.SQLExec{Statements: statements}).Append(nil)
+	return record.NewSQLExec(statements...).Append(nil)
 }
 
 // sql encodes a record of one statement.
@@ -138,7 +138,7 @@ func (r *replica) must(records ...[]byte) []record.Result {
 
 // validate validates a statement for the log.
 func (r *replica) validate(s record.SQLStatement) error {
-	return r.Queries.Validate(r.t.Context(), &record.SQLExec{Statements: []record.SQLStatement{s}}, sqlite.Allowed{})
+	return r.Queries.Validate(r.t.Context(), record.NewSQLExec(s), sqlite.Allowed{})
 }
 
 // rows applies a statement and formats its rows.

@@ -106,10 +106,10 @@ func (g generator) record(t *testing.T) *record.SQLExec {
 	}
 	for i, s := range statements {
 		if strings.Contains(string(s.SQL), "?") {
-			statements[i].Params = []record.SQLValue{{Type: record.SQLInteger, Int: g.Int64N(100)}}
+			statements[i].Params = record.NewSQLParams(record.SQLValue{Type: record.SQLInteger, Int: g.Int64N(100)})
 		}
 	}
-	return &record.SQLExec{Script: true, Statements: statements}
+	return record.NewSQLScript(statements...)
 }
 
 // rehearse runs a record on trial, as a leader does. The caller must end the rehearsal.

@@ -40,8 +40,8 @@ func testLane(t *testing.T, disk *space.Account, statements ...string) (*Store, 
 }
 
 func execStep(sql string) Step {
-	x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
-	return Step{Op: record.StepExec, Exec: record.Encode(&x), Format: record.FormatVersioned}
+	x := record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
+	return Step{Op: record.StepExec, Exec: record.Encode(x), Format: record.FormatVersioned}
 }
 
 // wantCommitted commits the lane, and checks the number of rows in the table t.

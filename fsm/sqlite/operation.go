@@ -150,7 +150,7 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 		}
 	}
 	a := &c.authorizer
-	a.inRecord, a.rules, a.script = true, op.rules, op.x.Script
+	a.inRecord, a.rules, a.script = true, op.rules, op.x.IsScript()
 	a.open = op.open && op.rules.temporaryObjects
 	a.quota, c.host.HidesCounters = op.quota, op.rules.hidesCounters
 	c.host.HidesFirstUse = op.rules.hidesFirstUse
@@ -168,8 +168,8 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 		defer c.useShallowStack()()
 	}
 	all := newExecResult(op.x)
-	for i := range op.x.Statements {
-		res, err := w.statement(&op, i, left)
+	for i, x := range op.x.All {
+		res, err := w.statement(&op, i, &x, left)
 		if err == nil {
 			err = left.addNames(all.add(res))
 		}

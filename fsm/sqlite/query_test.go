@@ -409,7 +409,7 @@ func BenchmarkQuery(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		q := stmt("SELECT id, v FROM t WHERE id = ?", 1)
 		for i := 1; pb.Next(); i++ {
-			q.Params[0].Int = int64(i%100000 + 1)
+			q.Params = record.NewSQLParams(record.SQLValue{Type: record.SQLInteger, Int: int64(i%100000 + 1)})
 			c, err := r.Queries.Reader(b.Context())
 			if err == nil {
 				err = c.Begin(startTime)

@@ -65,8 +65,8 @@ func (q *quota) start(s *record.SQLStatement) error {
 		return nil
 	}
 	steps := statementSteps + len(s.SQL)
-	for i := range s.Params {
-		steps += 1 + len(s.Params[i].Bytes)/engine.BytesPerStep
+	for v := range s.Params.All {
+		steps += 1 + len(v.Bytes)/engine.BytesPerStep
 	}
 	if steps <= quickSteps && hidesWork(s) {
 		steps += quickSteps

@@ -111,8 +111,8 @@ func TestRandomValuesNeverChange(t *testing.T) {
 		{record.FormatSecrets, record.Secret{}, splitMix},
 		{record.FormatSecrets, secret, chaCha},
 	} {
-		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(drawValues)}}}
-		all, f, err := w.w.exec(operation{x: &x, rules: rulesOf(c.format), seed: seed{c.secret, 7}})
+		x := record.NewSQLExec(record.SQLStatement{SQL: []byte(drawValues)})
+		all, f, err := w.w.exec(operation{x: x, rules: rulesOf(c.format), seed: seed{c.secret, 7}})
 		if f != nil || err != nil {
 			t.Fatal(f, err)
 		}

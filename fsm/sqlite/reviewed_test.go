@@ -84,8 +84,8 @@ func TestRootPageIsHidden(t *testing.T) {
 	if err != nil || row[0] == int64(0) || row[1] != int64(0) {
 		t.Errorf("rows, and rows with a page: %v, %v", row, err)
 	}
-	x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("SELECT uuid()")}}}
-	if _, f, err := w.exec(operation{x: &x}); f == nil || f.Message != "no such function: uuid" || errors.Is(err, sqlite3.ERROR) {
+	x := record.NewSQLExec(record.SQLStatement{SQL: []byte("SELECT uuid()")})
+	if _, f, err := w.exec(operation{x: x}); f == nil || f.Message != "no such function: uuid" || errors.Is(err, sqlite3.ERROR) {
 		t.Errorf("uuid: %v, %v", f, err)
 	}
 }

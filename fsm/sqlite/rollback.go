@@ -54,11 +54,11 @@ func (w *writer) refusePanic(p *enginePanic) (*fault.Error, error) {
 // locate returns a copy of f that identifies the failed statement, if the record has several statements.
 func locate(f fault.Error, cause error) *fault.Error {
 	var failed *statementError
-	if !errors.As(cause, &failed) || len(failed.exec.Statements) == 1 {
+	if !errors.As(cause, &failed) || failed.exec.Len() == 1 {
 		return &f
 	}
-	if failed.exec.Script {
-		sql := failed.exec.Statements[failed.statement].SQL
+	if failed.exec.IsScript() {
+		sql := failed.exec.Statement(failed.statement).SQL
 		f.Message = syntax.RefuseStatement(failed.statement, sql, "%s", f.Message).Message
 	}
 	f.Operation, f.HasOperation = failed.statement, true

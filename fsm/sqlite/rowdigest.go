@@ -38,7 +38,7 @@ func appendColumn(row []byte, column func(int) (sqlite3.Value, error), position 
 	if err != nil { // a virtual column has no value
 		return row
 	}
-	return record.AppendSQLValue(row, borrowValue(value))
+	return borrowValue(value).Append(row)
 }
 
 // digestUpdate adds the arguments of an xUpdate to the digest.
@@ -48,7 +48,7 @@ func (l *changeLog) digestUpdate(args engine.Arguments) {
 	}
 	row := l.encodedRow[:0]
 	for i := range args.Len() {
-		row = record.AppendSQLValue(row, args.At(i))
+		row = args.At(i).Append(row)
 	}
 	l.digestRow(row)
 }
@@ -75,7 +75,7 @@ func (l *changeLog) digestQuery(sql string) error {
 	return l.c.queryEach(sql, func(s *sqlite3.Stmt) error {
 		row := l.encodedRow[:0]
 		for column := range s.ColumnCount() {
-			row = record.AppendSQLValue(row, borrowValue(s.ColumnValue(column)))
+			row = borrowValue(s.ColumnValue(column)).Append(row)
 		}
 		l.digestRow(row)
 		return nil

@@ -9,29 +9,30 @@ import (
 )
 
 // bindAll binds all parameters of a statement.
-func (s *statement) bindAll(params []record.SQLValue) error {
-	if err := checkParams(s.params, len(params)); err != nil {
+func (s *statement) bindAll(params record.SQLParams) error {
+	if err := checkParams(s.params, params.Len()); err != nil {
 		return err
 	}
-	s.bound = 0
-	for i := range params {
+	s.bound = params.Size()
+	position := 0
+	for v := range params.All {
+		position++
 		var err error
-		switch v := &params[i]; v.Type {
+		switch v.Type {
 		case record.SQLNull:
-			err = s.BindNull(i + 1)
+			err = s.BindNull(position)
 		case record.SQLInteger:
-			err = s.BindInt64(i+1, v.Int)
+			err = s.BindInt64(position, v.Int)
 		case record.SQLReal:
-			err = s.BindFloat(i+1, v.Real)
+			err = s.BindFloat(position, v.Real)
 		case record.SQLText:
-			err = s.BindText(i+1, string(v.Bytes))
+			err = s.BindText(position, string(v.Bytes))
 		case record.SQLBlob:
-			err = s.BindBlob(i+1, nonNil(v.Bytes))
+			err = s.BindBlob(position, nonNil(v.Bytes))
 		}
 		if err != nil {
 			return err
 		}
-		s.bound += len(params[i].Bytes)
 	}
 	return nil
 }

@@ -14,15 +14,11 @@ import (
 // script encodes a script as a node does.
 func script(t testing.TB, text string) []byte {
 	t.Helper()
-	statements, err := syntax.Split(text)
+	x, err := syntax.Script{Text: []byte(text)}.Record(0)
+	if err == nil {
+		err = plan(x)
+	}
 	if err != nil {
-		t.Fatal(err)
-	}
-	if statements, err = syntax.Undump(statements); err != nil {
-		t.Fatal(err)
-	}
-	x := record.SQLExec{Script: true, Statements: statements}
-	if err := plan(&x); err != nil {
 		t.Fatal(err)
 	}
 	return x.Append(nil)
@@ -190,7 +186,7 @@ func TestPlanRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := plan(&record.SQLExec{Statements: statements}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := plan(record.NewSQLExec(statements...)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
@@ -228,11 +224,8 @@ func TestDump(t *testing.T) {
 		"CREATE VIRTUAL TABLE x USING rtree(id, a, b)":       "a table that uses rtree cannot be loaded from a dump",
 		"CREATE VIRTUAL TABLE x USING fts5(a, content='''')": "the table keeps no content",
 	} {
-		statements, err := syntax.Split("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','x','x',0,'" + create + "')")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := syntax.Undump(statements); err == nil || !strings.Contains(err.Error(), want) {
+		dump := "INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','x','x',0,'" + create + "')"
+		if _, err := (syntax.Script{Text: []byte(dump)}).Record(0); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", create, err, want)
 		}
 	}
@@ -243,5 +236,5 @@ func plan(x *record.SQLExec) error {
 	if err := syntax.Plan(x, false); err != nil {
 		return err
 	}
-	return syntax.InlineTemporary(x.Statements)
+	return syntax.InlineTemporary(x)
 }

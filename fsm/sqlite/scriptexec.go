@@ -19,8 +19,8 @@ type execResult struct {
 }
 
 func newExecResult(x *record.SQLExec) execResult {
-	n := len(x.Statements)
-	if x.Script {
+	n := x.Len()
+	if x.IsScript() {
 		n = min(n, maxResults)
 	}
 	return execResult{results: make([]record.SQLResult, 0, n)}
@@ -49,7 +49,7 @@ func lengthOfAll(names []string) (bytes int) {
 // result returns the result of x, which was refused if f is set.
 func (a *execResult) result(x *record.SQLExec, f *fault.Error) record.Result {
 	res := record.Result{Kind: x.Kind(), Fault: f, SQL: a.results}
-	if x.Script {
+	if x.IsScript() {
 		res.SQLTotal = a.total
 	}
 	return res

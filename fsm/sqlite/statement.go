@@ -12,9 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// statement runs the statement of op with the given index, and charges its work to the given budget.
-func (w *writer) statement(op *operation, index int, left *budget) (record.SQLResult, error) {
-	x := &op.x.Statements[index]
+// statement runs x, the statement of op with the given index, and charges its work to the given budget.
+func (w *writer) statement(op *operation, index int, x *record.SQLStatement, left *budget) (record.SQLResult, error) {
 	if err := left.quota.start(x); err != nil {
 		return record.SQLResult{}, err
 	}
@@ -24,7 +23,7 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 	res := record.SQLResult{LastInsertID: w.c.db.LastInsertRowID()}
 	var err error
 	if x.Action == record.SQLRun {
-		res, err = w.runStatement(op, index, left)
+		res, err = w.runStatement(op, index, x, left)
 	} else {
 		err = w.keys.perform(x, w.rules)
 	}
@@ -35,8 +34,8 @@ func (w *writer) statement(op *operation, index int, left *budget) (record.SQLRe
 	return res, err
 }
 
-func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQLResult, error) {
-	s, err := w.prepare(op.rules, op.x.Statements[index].SQL)
+func (w *writer) runStatement(op *operation, index int, x *record.SQLStatement, left *budget) (record.SQLResult, error) {
+	s, err := w.prepare(op.rules, x.SQL)
 	if err != nil {
 		return record.SQLResult{}, err
 	}
@@ -46,7 +45,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 		defer w.c.statements.clear() // The cached statements were compiled for the old schema.
 		defer w.c.host.DistrustViews()
 	}
-	if err := w.startStatement(op, index, s); err != nil {
+	if err := w.startStatement(op, index, s, x.Params); err != nil {
 		return record.SQLResult{}, err
 	}
 	// SQLite may compile s again for its parameter values, whether or not s has come from the cache.
@@ -106,11 +105,11 @@ func (w *writer) prepare(rules rules, sql []byte) (*statement, error) {
 
 // startStatement binds the parameters of s, the statement of op with the given index, and sets up change
 // capture and metering.
-func (w *writer) startStatement(op *operation, index int, s *statement) (err error) {
+func (w *writer) startStatement(op *operation, index int, s *statement, params record.SQLParams) (err error) {
 	if err := op.quota.compile(s); err != nil {
 		return err
 	}
-	if err := s.bindAll(op.x.Statements[index].Params); err != nil {
+	if err := s.bindAll(params); err != nil {
 		return err
 	}
 	if s.temporary {

@@ -49,9 +49,9 @@ func TestStepsEqual(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+			x := record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
 			left := newBudget()
-			if _, f, err := w.exec(operation{x: &x, now: 1, seed: seed{number: uint64(i)}, shared: left}); f != nil || err != nil {
+			if _, f, err := w.exec(operation{x: x, now: 1, seed: seed{number: uint64(i)}, shared: left}); f != nil || err != nil {
 				t.Fatal(f, err)
 			}
 			costs = append(costs, maxSteps-left.steps, left.checks)

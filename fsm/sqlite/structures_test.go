@@ -106,7 +106,7 @@ func (s structures) addTable(t *testing.T, h heap, at uint32) {
 func (w *twin) structures() structures {
 	const aDb, pSchema, firstTable, data = 16, 12, 16, 8
 	// The statement connects the virtual table, as any statement does before it uses that table.
-	rehearsal := w.rehearse(&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("PRAGMA table_info(words)")}}})
+	rehearsal := w.rehearse(record.NewSQLExec(record.SQLStatement{SQL: []byte("PRAGMA table_info(words)")}))
 	host := reflect.ValueOf(&w.w.c.host).Elem()
 	h := heap((*sqlite3.ExtEnv)(host.FieldByName("env").UnsafePointer()).Buf)
 	schema := h.word(h.word(uint32(host.FieldByName("db").Int())+aDb) + pSchema)

@@ -16,15 +16,13 @@ import (
 // temporary if the record that creates it also drops it; see syntax.InlineTemporary.
 
 // lastDrops maps the lowercase name of each dropped table to the index of the last statement that drops it.
-func lastDrops(statements []record.SQLStatement) map[string]int {
-	if len(statements) < 2 {
+func lastDrops(x *record.SQLExec) map[string]int {
+	if x.Len() < 2 {
 		return nil
 	}
 	drops := map[string]int{}
-	for i := range statements {
-		if name, ok := syntax.DroppedTable(&statements[i]); ok {
-			drops[syntax.FoldName(name)] = i
-		}
+	for i, name := range syntax.DroppedTables(x) {
+		drops[syntax.FoldName(name)] = i
 	}
 	return drops
 }

@@ -70,16 +70,16 @@ var twinTables = []string{"a", "b", `""`, "f", "r", "A", "c", `"d_data"`, "d"}
 
 func randomRecord(rng *rand.Rand) *record.SQLExec {
 	table := func() string { return twinTables[rng.IntN(len(twinTables))] }
-	x := &record.SQLExec{Script: true}
+	x := record.NewSQLScript()
 	for range 1 + rng.IntN(3)*rng.IntN(2) {
 		sql := strings.NewReplacer(
 			"$T", table(), "$U", table(), "$N", fmt.Sprint(1+rng.IntN(4)),
 		).Replace(twinStatements[rng.IntN(len(twinStatements))])
 		s := record.SQLStatement{SQL: []byte(sql)}
 		if strings.Contains(sql, "?") {
-			s.Params = []record.SQLValue{{Type: record.SQLInteger, Int: rng.Int64N(50)}}
+			s.Params = record.NewSQLParams(record.SQLValue{Type: record.SQLInteger, Int: rng.Int64N(50)})
 		}
-		x.Statements = append(x.Statements, s)
+		x.Add(s)
 	}
 	if syntax.Plan(x, true) != nil {
 		return randomRecord(rng)
@@ -122,7 +122,7 @@ func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 		w.w.c.statements.clear()
 		w.w.log.invalidate()
 	}
-	for _, s := range x.Statements {
+	for _, s := range x.All {
 		fmt.Fprintf(&w.answered, "%s; ", s.SQL)
 	}
 	if quick {
@@ -143,7 +143,7 @@ func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
 func (w *twin) script(index uint64, sql string) {
 	statements, err := syntax.Split(sql)
 	w.must(err)
-	x := &record.SQLExec{Script: true, Statements: statements}
+	x := record.NewSQLScript(statements...)
 	w.must(syntax.Plan(x, true))
 	w.exec(index, x, false)
 }
@@ -210,7 +210,7 @@ func (w *twin) apply(index uint64, rng *rand.Rand) string {
 	w.answered.Reset()
 	w.begin(index)
 	for i := 0; index == 1 && i < len(twinSchema); i++ {
-		w.exec(index, &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(twinSchema[i])}}}, false)
+		w.exec(index, record.NewSQLExec(record.SQLStatement{SQL: []byte(twinSchema[i])}), false)
 	}
 	if index == 1 && len(w.refusals) > 0 {
 		w.t.Fatalf("the schema is refused: %q", w.refusals)

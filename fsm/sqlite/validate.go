@@ -25,27 +25,26 @@ type Allowed struct {
 // because earlier writes may still be in flight. The error is a *fault.Error, ctx.Err(), or a local
 // failure.
 func (q *Queries) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed) error {
-	v := validation{q: q, script: x.Script, allowed: allowed}
+	v := validation{q: q, script: x.IsScript(), allowed: allowed}
 	defer v.close()
-	for i := range x.Statements {
-		statement := &x.Statements[i]
+	for i, statement := range x.All {
 		if statement.Action != record.SQLRun {
 			continue
 		}
-		err := v.validate(ctx, statement)
+		err := v.validate(ctx, &statement)
 		if errors.Is(err, errLargeSchema) {
 			// The schema is too large for a read connection, so the statement cannot be validated. Accept
 			// it anyway, because it may be meant to shrink the schema.
 			return nil
 		}
 		var f *fault.Error
-		if len(x.Statements) == 1 || !errors.As(err, &f) {
+		if x.Len() == 1 || !errors.As(err, &f) {
 			if err != nil {
 				return err
 			}
 			continue
 		}
-		if x.Script {
+		if x.IsScript() {
 			return syntax.RefuseStatement(i, statement.SQL, "%s", f.Message)
 		}
 		return fault.InOperation(f, i)
@@ -82,7 +81,7 @@ func (v *validation) close() {
 
 func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error {
 	if valid, known := v.q.validated.get(x.SQL); known && (v.allowed.Reads || !valid.mayOnlyRead) {
-		return checkParams(valid.params, len(x.Params))
+		return checkParams(valid.params, x.Params.Len())
 	}
 	if v.r == nil {
 		// Validate a script within one read transaction, so that the file is locked only once.
@@ -113,7 +112,7 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 	if !v.script && !c.authorizer.temporary {
 		v.q.validated.put(x.SQL, validStatement{params: params, mayOnlyRead: v.allowed.Reads})
 	}
-	return checkParams(params, len(x.Params))
+	return checkParams(params, x.Params.Len())
 }
 
 // validate compiles a statement as the writer would and returns its number of

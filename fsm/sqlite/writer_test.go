@@ -23,8 +23,8 @@ func testWriter(t *testing.T) (*writer, func(sql string)) {
 	})
 	return w, func(sql string) {
 		t.Helper()
-		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
-		if _, f, err := w.exec(operation{x: &x, now: 1}); f != nil || err != nil {
+		x := record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
+		if _, f, err := w.exec(operation{x: x, now: 1}); f != nil || err != nil {
 			t.Fatalf("%s: %v, %v", sql, f, err)
 		}
 	}
@@ -73,8 +73,8 @@ func TestRepetitionWithRetainedMemory(t *testing.T) {
 	commit(t, w)
 	exec("INSERT INTO t SELECT length(max(a, b)) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
 	w.c.host.SetHeapLimit(1 << 20) // Pretend that most of the memory is in use.
-	rollback := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT OR ROLLBACK INTO t VALUES (NULL)")}}}
-	if _, refusal, err := w.exec(operation{x: &rollback}); refusal == nil || err != nil {
+	rollback := record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT OR ROLLBACK INTO t VALUES (NULL)")})
+	if _, refusal, err := w.exec(operation{x: rollback}); refusal == nil || err != nil {
 		t.Fatal(refusal, err)
 	}
 	if row, err := w.c.queryRow("SELECT sum(x) FROM t"); err != nil || row[0] != int64(1800002) {
@@ -136,8 +136,8 @@ func TestGrowthRefused(t *testing.T) {
 	} {
 		exec("INSERT INTO t VALUES ('first')")
 		w.growth.usedAtStart -= maxGrowth/pageSize - 100 // Pretend that the entry has almost reached its growth limit.
-		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
-		if _, f, err := w.exec(operation{x: &x, now: 1}); f == nil || f.Message != errGrowth.Message || err != nil {
+		x := record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
+		if _, f, err := w.exec(operation{x: x, now: 1}); f == nil || f.Message != errGrowth.Message || err != nil {
 			t.Errorf("%s: %v, %v", sql, f, err)
 		}
 		commit(t, w)

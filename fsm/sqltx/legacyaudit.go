@@ -147,8 +147,8 @@ func (r *request) textHash() (hash uint64) {
 	records, _ := r.statements()
 	for _, rec := range records {
 		x, _ := record.DecodeSQLExec(rec)
-		for i := range x.Statements {
-			hash = record.Chain(hash, x.Statements[i].SQL)
+		for _, s := range x.All {
+			hash = record.Chain(hash, s.SQL)
 		}
 	}
 	return hash

@@ -45,9 +45,9 @@ func TestDropsInLog(t *testing.T) {
 	}
 	exec := func(statements ...string) {
 		t.Helper()
-		var x record.SQLExec
+		x := record.NewSQLExec()
 		for _, sql := range statements {
-			x.Statements = append(x.Statements, record.SQLStatement{SQL: []byte(sql)})
+			x.Add(record.SQLStatement{SQL: []byte(sql)})
 		}
 		must(n.SQL.Exec(ctx, x, nil))
 	}

@@ -38,7 +38,7 @@ type digest [sha256.Size]byte
 
 // keyOf identifies the texts and the parameters of statements whose results have the encoding e.
 func (e Encoding) keyOf(statements ...record.SQLStatement) digest {
-	all := record.SQLExec{Statements: statements}
+	all := record.NewSQLExec(statements...)
 	return sha256.Sum256(all.Append(record.AppendBytes(nil, e.Name)))
 }
 

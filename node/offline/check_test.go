@@ -80,7 +80,7 @@ func stampedLog(t *testing.T) (dir, backups string) {
 		cfg.Backup.To.Name, cfg.Backup.Interval = backups, time.Hour
 	})
 	testenv.Eventually(t, "the first full backup is done", func() bool { return n.Backups.Progress().Index > 0 })
-	create := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t(a)")}}}
+	create := record.NewSQLExec(record.SQLStatement{SQL: []byte("CREATE TABLE t(a)")})
 	_, created := n.SQL.Exec(t.Context(), create, nil)
 	nodetest.PutKeys(t, n, 1)
 	_, put := n.State.Put(t.Context(), nodetest.Put("k", `"good"`), nil)

@@ -35,9 +35,10 @@ func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error)
 	return m.FSM.Apply(index, term, bytes.ReplaceAll(entry, []byte("good"), []byte("evil")))
 }
 
-func statements(texts ...string) (e record.SQLExec) {
+func statements(texts ...string) *record.SQLExec {
+	e := record.NewSQLExec()
 	for _, sql := range texts {
-		e.Statements = append(e.Statements, record.SQLStatement{SQL: []byte(sql)})
+		e.Add(record.SQLStatement{SQL: []byte(sql)})
 	}
 	return e
 }
@@ -77,7 +78,7 @@ func spoiledLog(t *testing.T) (dir, backups string, kept int) {
 	mustExec("INSERT INTO missed SELECT a FROM t WHERE a = 'evil'")
 	// Only the node stores the key "evil". It therefore refuses the slow request, which never takes the write lock.
 	_, put := n.State.Put(t.Context(), nodetest.Put("good", "1"), nil)
-	slow := &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE INDEX i ON t(a)")}}}
+	slow := record.NewSQLExec(record.SQLStatement{SQL: []byte("CREATE INDEX i ON t(a)")})
 	if _, err := n.Transact(t.Context(), []node.Operation{&record.StateCheck{Key: []byte("evil")}, slow}, nil); err == nil || put != nil {
 		t.Fatalf("the put returns %v, and the transaction %v", put, err)
 	}

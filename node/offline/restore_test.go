@@ -49,7 +49,7 @@ func TestRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = dir, true })
-	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}, nil); err != nil {
+	if _, err := n.SQL.Exec(t.Context(), record.NewSQLExec(record.SQLStatement{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}), nil); err != nil {
 		t.Fatal(err)
 	}
 	w := nodetest.Fill(t, n)
@@ -108,7 +108,7 @@ func TestBackupOfMemory(t *testing.T) {
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = "", true })
 	backup := filepath.Join(t.TempDir(), "backup")
 	writeBackup(t, n, backup)
-	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}, nil); err != nil {
+	if _, err := n.SQL.Exec(t.Context(), record.NewSQLExec(record.SQLStatement{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}), nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}, nil); err != nil {
@@ -302,8 +302,8 @@ func TestRestoreAmongWaitingSQL(t *testing.T) {
 	t.Parallel()
 	dir, ctx := t.TempDir(), nodetest.Timeout(t)
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = dir, true })
-	statement := func(sql string) record.SQLExec {
-		return record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+	statement := func(sql string) *record.SQLExec {
+		return record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)})
 	}
 	insert := func(n *node.Node) {
 		if _, err := n.SQL.Exec(ctx, statement("INSERT INTO t VALUES (1)"), nil); err != nil {

@@ -15,8 +15,8 @@ func TestAdmitSQLDecodesNothingWithoutVolumes(t *testing.T) {
 	}
 	defer store.Close()
 	r := &Reserves{cfg: Config{Store: store}}
-	insert := record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (?)"), Params: make([]record.SQLValue, 1)}
-	rec := (&record.SQLExec{Statements: []record.SQLStatement{insert}}).Append(nil)
+	insert := record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (?)"), Params: record.NewSQLParams(record.SQLValue{})}
+	rec := record.NewSQLExec(insert).Append(nil)
 	if n := testing.AllocsPerRun(10_000, func() { err = r.AdmitSQL(rec) }); n > 0 || err != nil {
 		t.Errorf("AdmitSQL makes %v allocations, and returns %v", n, err)
 	}

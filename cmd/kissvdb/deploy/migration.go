@@ -31,7 +31,7 @@ func (s step) usesSavepoint() bool {
 }
 
 func (s step) dropsTable() bool {
-	_, drops := syntax.DroppedTable(&record.SQLStatement{SQL: []byte(s.sql)})
+	_, drops := syntax.DroppedTable(s.sql)
 	return drops
 }
 
@@ -114,16 +114,13 @@ func splitMigration(file *source) ([]statement, error) {
 	for offset, sql := range syntax.Statements(file.text) {
 		written = append(written, statement{sql, file.at(offset)})
 	}
-	parts, err := syntax.Split(file.text)
-	if err == nil {
-		parts, err = syntax.Undump(parts)
-	}
+	script, err := syntax.Script{Text: []byte(file.text)}.Record(0)
 	if err != nil {
 		return nil, locate(err, written)
 	}
 	var statements []statement
-	for i, part := range parts {
-		at := file.whole() // Undump may append statements.
+	for i, part := range script.All {
+		at := file.whole() // The translation may append statements.
 		if i < len(written) {
 			at = written[i].at
 		}

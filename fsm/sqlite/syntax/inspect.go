@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -70,13 +71,25 @@ func TruncatedTable(sql string) (table string, ok bool) {
 }
 
 // DroppedTable returns the table that a statement names, if it is DROP TABLE.
-func DroppedTable(s *record.SQLStatement) (name string, ok bool) {
-	l := lexer{text: string(s.SQL)}
-	if s.Action != record.SQLRun || !l.accept("DROP", "TABLE") {
+func DroppedTable(sql string) (name string, ok bool) {
+	l := lexer{text: sql}
+	if !l.accept("DROP", "TABLE") {
 		return "", false
 	}
 	l.accept("IF", "EXISTS")
 	return l.tableName(), true
+}
+
+// DroppedTables yields the index of each statement of x that runs a DROP TABLE, and the table that it names.
+func DroppedTables(x *record.SQLExec) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for i, s := range x.All {
+			name, drops := DroppedTable(textOf(s.SQL))
+			if drops && s.Action == record.SQLRun && !yield(i, strings.Clone(name)) {
+				return
+			}
+		}
+	}
 }
 
 // RenamedTo returns the new name in an ALTER TABLE ... RENAME TO.

@@ -1,8 +1,10 @@
 package syntax
 
 import (
+	"cmp"
+	"iter"
+	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -18,69 +20,77 @@ func TooManyParams() error {
 	return refused
 }
 
-// ParamKeys is the set of keys under which NamedParams looks up the parameters of some statements.
-type ParamKeys map[string]struct{}
-
-// Add adds the keys for the statement sql. It fails if they are too many for a statement.
-func (k ParamKeys) Add(sql string) error {
-	// Each parameter can have a name and a number, and each of those has two keys.
-	limit := len(k) + 4*MaxParams
-	l := lexer{text: sql}
-	for kind, name := l.next(); kind != tokenEnd; kind, name = l.next() {
-		if kind == tokenParam {
-			k[name] = struct{}{}
-			k[name[1:]] = struct{}{}
-		}
-		if len(k) > limit {
-			return TooManyParams()
-		}
-	}
-	return nil
-}
-
-// Has reports whether the set contains key.
-func (k ParamKeys) Has(key []byte) bool {
-	_, ok := k[string(key)]
-	return ok
-}
+// NamedValues looks up the value of a named parameter.
+type NamedValues func(key string) (value record.SQLValue, ok bool)
 
 // NamedParams converts named parameter values to positional parameters for sql. In values, the key "a"
 // matches :a, @a and $a, and the key "1" matches ?1. Unused values are ignored, because they may belong to
-// another statement.
-func NamedParams(sql string, values map[string]record.SQLValue) ([]record.SQLValue, error) {
-	var params []record.SQLValue
+// another statement. The positions that no parameter has are NULL, and take no memory in the returned sequence.
+func NamedParams(sql []byte, values NamedValues) (iter.Seq[record.SQLValue], error) {
+	var params []positioned
+	last := 0
 	seen := map[string]bool{}
-	l := lexer{text: sql}
-	for {
-		kind, name := l.next()
-		if kind == tokenEnd || kind == tokenUnterminated {
-			return params, nil
-		}
+	l := lexer{text: textOf(sql)}
+	for kind, name := l.next(); kind != tokenEnd; kind, name = l.next() {
 		if kind != tokenParam || seen[name] {
 			continue
 		}
 		seen[name] = true
-		if name == "?" {
-			return nil, fault.New(fault.InvalidArgument, "a ? has no name: give params as an array, or write :name")
+		p, err := namedParam(name, last, values)
+		if err != nil {
+			return nil, err
 		}
-		value, ok := values[name[1:]]
-		if !ok {
-			if value, ok = values[name]; !ok {
-				return nil, fault.New(fault.InvalidArgument, "params has no %q, which the statement needs for %s",
-					name[1:], name)
+		// Each parameter can be written both with its name and with its number.
+		if p.position > MaxParams || len(seen) > 2*MaxParams {
+			return nil, TooManyParams()
+		}
+		params, last = append(params, p), max(last, p.position)
+	}
+	return inOrder(params, last), nil
+}
+
+// positioned is a value with the number of its parameter.
+type positioned struct {
+	position int
+	value    record.SQLValue
+}
+
+// namedParam returns the parameter with the given name. last is the highest position so far.
+func namedParam(name string, last int, values NamedValues) (p positioned, err error) {
+	if name == "?" {
+		return p, fault.New(fault.InvalidArgument, "a ? has no name: give params as an array, or write :name")
+	}
+	value, ok := values(name[1:])
+	if !ok {
+		if value, ok = values(name); !ok {
+			return p, fault.New(fault.InvalidArgument, "params has no %q, which the statement needs for %s",
+				name[1:], name)
+		}
+	}
+	if name[0] != '?' {
+		return positioned{last + 1, value}, nil
+	}
+	n, err := strconv.Atoi(name[1:])
+	if err != nil || n < 1 || n > MaxParams {
+		return p, fault.New(fault.InvalidArgument, "%s: a parameter's number is from 1 to %d", name, MaxParams)
+	}
+	return positioned{n, value}, nil
+}
+
+// inOrder yields a value for each position up to last. If params has several values for a position, the last one counts.
+func inOrder(params []positioned, last int) iter.Seq[record.SQLValue] {
+	slices.SortStableFunc(params, func(a, b positioned) int { return cmp.Compare(a.position, b.position) })
+	return func(yield func(record.SQLValue) bool) {
+		rest := params
+		for position := 1; position <= last; position++ {
+			var value record.SQLValue
+			for len(rest) > 0 && rest[0].position == position {
+				value, rest = rest[0].value, rest[1:]
+			}
+			if !yield(value) {
+				return
 			}
 		}
-		at := len(params) + 1
-		if strings.HasPrefix(name, "?") {
-			n, err := strconv.Atoi(name[1:])
-			if err != nil || n < 1 || n > MaxParams {
-				return nil, fault.New(fault.InvalidArgument, "%s: a parameter's number is from 1 to %d",
-					name, MaxParams)
-			}
-			at = n
-		}
-		params = append(params, make([]record.SQLValue, max(at-len(params), 0))...)
-		params[at-1] = value
 	}
 }
 

@@ -12,10 +12,10 @@ import (
 // a single request. If open is true, x is part of an open transaction, and its pragmas stay in effect until
 // that transaction ends.
 func Plan(x *record.SQLExec, open bool) error {
-	p := plan{multi: len(x.Statements) > 1, open: open}
-	for i := range x.Statements {
-		s := &x.Statements[i]
-		if reason := p.add(s); reason != nil {
+	start := plan{multi: x.Len() > 1, open: open}
+	p := start
+	for i, s := range x.All {
+		if reason := p.add(&s); reason != nil {
 			if !p.multi {
 				return reason
 			}
@@ -25,7 +25,15 @@ func Plan(x *record.SQLExec, open bool) error {
 	if p.inTx {
 		return refuse("BEGIN without COMMIT: the script may be truncated")
 	}
-	x.Script = x.Script || p.script
+	if !p.script {
+		return nil
+	}
+	// Most requests stay as they are, so the statements are copied only in a second pass, which cannot fail.
+	p = start
+	x.Rewrite(true, func(s record.SQLStatement) record.SQLStatement {
+		_ = p.add(&s)
+		return s
+	})
 	return nil
 }
 
@@ -44,6 +52,9 @@ var ErrTxControl = refuse(`transactions are not controlled by statements: use /v
 // maxHead is how many bytes of a statement are searched for its first words.
 const maxHead = 16 << 10
 
+// headWord is like FirstWord, but looks only at the first maxHead bytes of sql.
+func headWord(sql []byte) string { return FirstWord(textOf(sql[:min(len(sql), maxHead)])) }
+
 var (
 	errLonePragma = refuse("the PRAGMA lasts for only one request: " +
 		"send it with the statements that it should affect, as \"statements\" or as a script")
@@ -56,7 +67,7 @@ var (
 
 // add sets the action of the next statement, or returns why it is refused.
 func (p *plan) add(s *record.SQLStatement) *fault.Error {
-	switch FirstWord(string(s.SQL[:min(len(s.SQL), maxHead)])) {
+	switch headWord(s.SQL) {
 	case "BEGIN":
 		if !p.multi {
 			return ErrTxControl
@@ -92,7 +103,7 @@ func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error
 }
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
-	name, value := parsePragma(string(s.SQL))
+	name, value := parsePragma(textOf(s.SQL))
 	lasts := p.multi || p.open // This is true if the pragma can affect a later statement.
 	switch {
 	case name == "user_version" || name == "application_id":

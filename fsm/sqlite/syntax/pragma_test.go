@@ -22,9 +22,9 @@ func TestIgnoredPragmas(t *testing.T) {
 			if got, err := Classify("PRAGMA " + pragma); got.Verb != want || err != nil {
 				t.Errorf("%s has verb %d, want %d; %v", pragma, got.Verb, want, err)
 			}
-			x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("PRAGMA " + pragma)}}}
-			err := Plan(&x, true)
-			if skipped := x.Statements[0].Action == record.SQLSkip; skipped != (want == VerbTune) || err != nil {
+			x := record.NewSQLExec(record.SQLStatement{SQL: []byte("PRAGMA " + pragma)})
+			err := Plan(x, true)
+			if skipped := x.Statement(0).Action == record.SQLSkip; skipped != (want == VerbTune) || err != nil {
 				t.Errorf("%s is skipped in a transaction: %v, %v", pragma, skipped, err)
 			}
 		}

@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -10,8 +11,65 @@ import (
 
 var errLongScript = refuse("the script has more than %d statements", record.MaxScript)
 
+func errUnterminated(index int, sql string) error {
+	return RefuseStatement(index, bytesOf(sql), "the script ends inside a quoted text")
+}
+
+// Script is a script as a client has sent it. It may be a dump of the sqlite3 shell.
+type Script struct {
+	Text   []byte
+	Values NamedValues // nil if the statements get no parameters
+}
+
+// errLimit ends the loop of Script.Size.
+var errLimit = errors.New("the script exceeds the limit")
+
+// Size returns the number of bytes that the statements take in a record, without building that record. It stops counting
+// once the size exceeds limit.
+func (s Script) Size(limit int) (size int, err error) {
+	err = eachUndumped(textOf(s.Text), func(statement record.SQLStatement) error {
+		size += statement.Size()
+		if s.Values != nil {
+			params, err := NamedParams(statement.SQL, s.Values)
+			if err != nil {
+				return err
+			}
+			size += record.SizeOfSQLValues(params) + paramCountBytes
+		}
+		if size > limit {
+			return errLimit
+		}
+		return nil
+	})
+	if errors.Is(err, errLimit) {
+		return size, nil
+	}
+	return size, err
+}
+
+// paramCountBytes is the most by which the number of a statement's parameters lengthens its encoding.
+const paramCountBytes = 2
+
+// Record returns the record of the script. size is the result of Size, or zero if the caller has not needed that.
+func (s Script) Record(size int) (*record.SQLExec, error) {
+	x := record.NewSQLScript()
+	x.Grow(size)
+	return x, eachUndumped(textOf(s.Text), func(statement record.SQLStatement) error {
+		if s.Values != nil {
+			params, err := NamedParams(statement.SQL, s.Values)
+			if err != nil {
+				return err
+			}
+			statement.Params = record.CollectSQLParams(params)
+		}
+		x.Add(statement)
+		return nil
+	})
+}
+
 // Split splits a script into its statements, without semicolons and surrounding space. The semicolons
-// within a CREATE TRIGGER do not split it; that statement ends with "; END".
+// within a CREATE TRIGGER do not split it; that statement ends with "; END". The result can be 40 times as large as the
+// script, so a node must check Count first.
 func Split(script string) ([]record.SQLStatement, error) {
 	n := Count(script)
 	if n > record.MaxScript {
@@ -26,7 +84,7 @@ func Split(script string) ([]record.SQLStatement, error) {
 		}
 		switch kind {
 		case tokenUnterminated:
-			return nil, RefuseStatement(len(all)-1, []byte(s), "the script ends inside a quoted text")
+			return nil, errUnterminated(len(all)-1, s)
 		case tokenEnd:
 			return all, nil
 		}

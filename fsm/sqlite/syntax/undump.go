@@ -13,36 +13,52 @@ import (
 // substitutes ordinary statements that create the table and insert its rows. The replay log,
 // in the dump of a node's file, is skipped.
 type undump struct {
-	tables  []*virtualTable
+	// inserts maps the name of each virtual table to the start of an INSERT into the table, which is empty if another
+	// table stores the content.
+	inserts map[string]string
 	rebuild []record.SQLStatement // statements that rebuild the full-text indexes at the end
 }
 
-// virtualTable is a virtual table in a dump.
-type virtualTable struct {
-	name   string
-	insert string // the start of an INSERT into the table; empty if another table stores the content
-}
-
-// Undump replaces statements of a dump that only the sqlite3 shell may run.
-func Undump(statements []record.SQLStatement) ([]record.SQLStatement, error) {
+// eachUndumped calls f for each statement of a script until f fails. It replaces the statements of a dump that only the
+// sqlite3 shell may run, which can make them longer, and can add statements at the end.
+func eachUndumped(script string, f func(record.SQLStatement) error) error {
 	var u undump
-	for i := range statements {
-		s := &statements[i]
-		if len(s.SQL) == 0 || !strings.ContainsRune("CIPcip", rune(s.SQL[0])) {
+	count := 0
+	next := func(s record.SQLStatement) error {
+		if count++; count > record.MaxScript {
+			return errLongScript
+		}
+		return f(s)
+	}
+	for l := (lexer{text: script}); l.at < len(script); {
+		sql, end := l.statement()
+		s := record.SQLStatement{SQL: bytesOf(sql)}
+		switch {
+		case end == tokenUnterminated:
+			return errUnterminated(count, sql)
+		case sql == "":
 			continue
 		}
-		if err := u.replace(s); err != nil {
-			return nil, RefuseStatement(i, s.SQL, "%s", err.Error())
+		if err := u.replace(&s); err != nil {
+			return RefuseStatement(count, s.SQL, "%s", err.Error())
+		}
+		if err := next(s); err != nil {
+			return err
 		}
 	}
-	if len(statements)+len(u.rebuild) > record.MaxScript {
-		return nil, errLongScript
+	for _, s := range u.rebuild {
+		if err := next(s); err != nil {
+			return err
+		}
 	}
-	return append(statements, u.rebuild...), nil
+	return nil
 }
 
 func (u *undump) replace(s *record.SQLStatement) error {
-	l := lexer{text: string(s.SQL)}
+	if !strings.ContainsRune("CIPcip", rune(s.SQL[0])) {
+		return nil
+	}
+	l := lexer{text: textOf(s.SQL)}
 	verb, name := l.target()
 	switch {
 	case verb == "PRAGMA" && strings.EqualFold(name, "writable_schema"):
@@ -53,20 +69,26 @@ func (u *undump) replace(s *record.SQLStatement) error {
 	case verb == "INSERT" && (strings.EqualFold(name, "sqlite_schema") || strings.EqualFold(name, "sqlite_master")):
 		return u.create(s, &l)
 	default:
-		for _, t := range u.tables {
-			part, ok := strings.CutPrefix(name, t.name+"_")
-			switch {
-			case !ok || !isShadowSuffix(part):
-			case verb == "INSERT" && part == "content" && t.insert != "":
-				s.SQL = append([]byte(t.insert), l.text[l.at:]...)
-				return nil
-			default:
-				s.Action = record.SQLSkip
-				return nil
-			}
-		}
+		u.replaceShadow(s, verb, name, l.text[l.at:])
 	}
 	return nil
+}
+
+// replaceShadow replaces or skips s if the table that it creates or fills is a shadow table. rest is the text after the
+// table's name.
+func (u *undump) replaceShadow(s *record.SQLStatement, verb, table, rest string) {
+	cut := strings.LastIndexByte(table, '_')
+	if cut < 0 {
+		return
+	}
+	insert, isVirtual := u.inserts[table[:cut]]
+	switch part := table[cut+1:]; {
+	case !isVirtual || !isShadowSuffix(part):
+	case verb == "INSERT" && part == "content" && insert != "":
+		s.SQL = bytesOf(insert + rest)
+	default:
+		s.Action = record.SQLSkip
+	}
 }
 
 // target returns the verb of a statement and the table that it applies to.
@@ -116,27 +138,33 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	if _, module := args.next(); !strings.EqualFold(module, "fts5") {
 		return refuse("a table that uses %s cannot be loaded from a dump: create it, and insert its rows", module)
 	}
-	t := &virtualTable{name: Unquoted(words[3])}
+	table, insert := Unquoted(words[3]), ""
 	columns, content, external := fullTextColumns(&args)
 	switch {
 	case !external:
-		t.insert = "INSERT INTO " + words[3] + "(rowid, " + strings.Join(columns, ", ") + ")"
+		insert = "INSERT INTO " + words[3] + "(rowid, " + columns + ")"
 	case content == "":
 		return refuse("the table keeps no content, so its index cannot be rebuilt from a dump: " +
 			"create it, and insert its rows")
 	default:
-		name := sqlite3.QuoteIdentifier(t.name)
+		name := sqlite3.QuoteIdentifier(table)
 		rebuild := "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"
 		u.rebuild = append(u.rebuild, record.SQLStatement{SQL: []byte(rebuild)})
 	}
-	u.tables = append(u.tables, t)
+	if u.inserts == nil {
+		u.inserts = map[string]string{}
+	}
+	if _, known := u.inserts[table]; !known {
+		u.inserts[table] = insert
+	}
 	s.SQL = []byte(create)
 	return nil
 }
 
-// fullTextColumns parses the arguments of a full-text table: its columns and its content
-// option.
-func fullTextColumns(l *lexer) (columns []string, content string, external bool) {
+// fullTextColumns parses the arguments of a full-text table. It returns the columns, separated by commas, and the
+// content option.
+func fullTextColumns(l *lexer) (columns, content string, external bool) {
+	var list []byte
 	l.next() // Skip the opening parenthesis.
 	for {
 		_, name := l.next()
@@ -147,7 +175,7 @@ func fullTextColumns(l *lexer) (columns []string, content string, external bool)
 				content, external = Unquoted(word), true
 			}
 		} else {
-			columns = append(columns, name)
+			list = append(append(list, ", "...), name...)
 		}
 		for depth := 0; kind != tokenEnd && (depth > 0 || word != "," && word != ")"); kind, word = l.next() {
 			switch word {
@@ -158,7 +186,7 @@ func fullTextColumns(l *lexer) (columns []string, content string, external bool)
 			}
 		}
 		if kind == tokenEnd || word == ")" {
-			return columns, content, external
+			return strings.TrimPrefix(textOf(list), ", "), content, external
 		}
 	}
 }
