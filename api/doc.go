@@ -125,7 +125,7 @@ func (h *docHandlers) find(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	f, err := decodeFind(body, h.limits)
+	f, err := decodeFind(body, h.limits, r.newQuota())
 	if err != nil {
 		return err
 	}

@@ -27,10 +27,11 @@ type textMembers struct {
 	Syntax   syntaxMember      `json:"syntax"`
 }
 
-func (m *textMembers) parse() (*textsearch.Query, error) {
-	return textsearch.Parse(string(m.Text), textsearch.Options{
+func (m *textMembers) parse(counted *quota) (*textsearch.Query, error) {
+	options := textsearch.Options{
 		Language: string(m.Language), Weights: m.In, Prefix: bool(m.Prefix), All: m.Match.all, Plain: m.Syntax.plain,
-	})
+	}
+	return parseCounted(counted, func() (*textsearch.Query, error) { return textsearch.Parse(string(m.Text), options) })
 }
 
 // syntaxMember decodes the "syntax" field, which says whether the search text is plain or may contain
@@ -133,7 +134,7 @@ func (h *docHandlers) search(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	q, fields, err := decodeDocSearch(body, r.names.ignored, h.limits)
+	q, fields, err := decodeDocSearch(body, r.names.ignored, h.limits, r.newQuota())
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,9 @@ func (h *docHandlers) search(w *response, r *request) error {
 
 // decodeDocSearch decodes v, the body of a document search. The "ignored" argument holds the names of the
 // request's unknown parameters and fields.
-func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
+func decodeDocSearch(
+	v jsontext.Value, ignored []string, l *limits, counted *quota,
+) (q *doc.Search, fields *filter.Fields, err error) {
 	var where compactFilter
 	body := docSearchBody{filterMembers: where.members()}
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
@@ -169,10 +172,10 @@ func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Sear
 	if q.Limit, err = pageSize(body.Limit, l); err != nil {
 		return nil, nil, err
 	}
-	if q.Text, err = body.textMembers.parse(); err != nil {
+	if q.Text, err = body.textMembers.parse(counted); err != nil {
 		return nil, nil, err
 	}
-	q.Filter, err = where.parse("filter", l)
+	q.Filter, err = where.parse("filter", l, counted)
 	return q, body.Fields.fields, err
 }
 

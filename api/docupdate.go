@@ -78,7 +78,9 @@ type docUpdateBody struct {
 
 // parse validates the update and returns it as a query. Its log record carries this node's size limit, so
 // that all nodes enforce the same limit when they apply it.
-func (b *docUpdateBody) parse(collection []byte, where compactFilter, sender bearer, l *limits) (*plan.Query, error) {
+func (b *docUpdateBody) parse(
+	collection []byte, where compactFilter, sender bearer, l *limits, counted *quota,
+) (*plan.Query, error) {
 	u := record.DocUpdate{
 		Collection: collection, Filter: where, Sort: b.Sort, Set: b.Set, Unset: b.Unset, Add: b.Add,
 		Limit: 1, Upsert: bool(b.Upsert), MaxBytes: uint64(l.json.Max), Expect: b.Expect.Optional,
@@ -86,7 +88,7 @@ func (b *docUpdateBody) parse(collection []byte, where compactFilter, sender bea
 	if b.Limit.Set {
 		u.Limit = int(min(b.Limit.Value, record.MaxDocUpdate+1))
 	}
-	q, err := parseMatching(&u, where, l)
+	q, err := parseMatching(&u, where, l, counted)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +106,7 @@ func (h *docHandlers) update(w *response, r *request) error {
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	update, err := body.parse([]byte(r.collection), where, r.bearer, h.limits)
+	update, err := body.parse([]byte(r.collection), where, r.bearer, h.limits, r.newQuota())
 	if err != nil {
 		return err
 	}
@@ -135,7 +137,7 @@ func (h *docHandlers) txUpdate(in txInput) (operation, error) {
 	if err := in.decodeStrict(&body); err != nil {
 		return operation{}, err
 	}
-	update, err := body.parse(collection, where, in.bearer, h.limits)
+	update, err := body.parse(collection, where, in.bearer, h.limits, in.quota)
 	result := func(_ context.Context, res *record.Result) (any, error) {
 		return h.updated(in.bearer, string(collection), res), nil
 	}

@@ -157,7 +157,7 @@ func (h *embedHandlers) ask(w *response, r *request) (err error) {
 	q := &embedding.Question{
 		Text: string(body.Text), Limit: intOr(body.Limit, defaultAskLimit), PerDocument: intOr(body.PerDocument, 1),
 	}
-	if q.Filter, err = where.parse("filter", h.limits); err != nil {
+	if q.Filter, err = where.parse("filter", h.limits, r.newQuota()); err != nil {
 		return err
 	}
 	answer, err := h.service.Ask(r.deadline(), r.collection, q, r.level)

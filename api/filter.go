@@ -48,14 +48,14 @@ func (f *compactFilter) UnmarshalJSON(v []byte) error {
 }
 
 // parse returns the filter, or nil if there is none.
-func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
+func (f compactFilter) parse(name string, l *limits, counted *quota) (*filter.Filter, error) {
 	if f == nil {
 		return nil, nil
 	}
 	if err := l.json.CheckSize(name, f); err != nil {
 		return nil, err
 	}
-	parsed, err := filter.Parse(f)
+	parsed, err := parseCounted(counted, func() (*filter.Filter, error) { return filter.Parse(f) })
 	if parsed.HasNow() {
 		return nil, errNow
 	}
@@ -67,11 +67,11 @@ var errNow = fault.New(fault.InvalidArgument,
 
 // parseMatching parses and validates a log record that updates or deletes the items matching a filter. The
 // second argument must be that record's filter.
-func parseMatching(op record.Record, where compactFilter, l *limits) (*plan.Query, error) {
+func parseMatching(op record.Record, where compactFilter, l *limits, counted *quota) (*plan.Query, error) {
 	if err := cmp.Or(wire.Require("filter", where), l.json.CheckSize("filter", where)); err != nil {
 		return nil, err
 	}
-	q, err := plan.Parse(op)
+	q, err := parseCounted(counted, func() (*plan.Query, error) { return plan.Parse(op) })
 	if err != nil {
 		return nil, err
 	}
@@ -92,12 +92,12 @@ func parseMatching(op record.Record, where compactFilter, l *limits) (*plan.Quer
 }
 
 // parseDelete parses a delete of the documents or points that match a filter.
-func parseDelete(model record.Model, d *record.DocDelete, sender bearer, l *limits) (*plan.Query, error) {
+func parseDelete(model record.Model, d *record.DocDelete, sender bearer, l *limits, counted *quota) (*plan.Query, error) {
 	var op record.Record = d
 	if model == record.Vectors {
 		op = (*record.VectorDeleteMatching)(d)
 	}
-	q, err := parseMatching(op, d.Filter, l)
+	q, err := parseMatching(op, d.Filter, l, counted)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,8 @@ func readMatching(r *request, model record.Model, l *limits) (*plan.Query, error
 	if err := r.decodeJSON(new(where.members())); err != nil {
 		return nil, err
 	}
-	return parseDelete(model, &record.DocDelete{Collection: []byte(r.collection), Filter: where}, r.bearer, l)
+	d := &record.DocDelete{Collection: []byte(r.collection), Filter: where}
+	return parseDelete(model, d, r.bearer, l, r.newQuota())
 }
 
 // decodeTxMatching decodes a transaction operation that deletes by filter. It rejects unknown fields,
@@ -127,7 +128,7 @@ func decodeTxMatching(in txInput, model record.Model, l *limits, deletes prometh
 	}{filterMembers: where.members()}); err != nil {
 		return operation{}, err
 	}
-	q, err := parseDelete(model, &record.DocDelete{Collection: collection, Filter: where, All: true}, in.bearer, l)
+	q, err := parseDelete(model, &record.DocDelete{Collection: collection, Filter: where, All: true}, in.bearer, l, in.quota)
 	if err != nil {
 		return operation{}, err
 	}

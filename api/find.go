@@ -65,7 +65,7 @@ type find struct {
 	count  bool
 }
 
-func decodeFind(v jsontext.Value, l *limits) (*find, error) {
+func decodeFind(v jsontext.Value, l *limits, counted *quota) (*find, error) {
 	var where compactFilter
 	body := findBody{filterMembers: where.members()}
 	if err := wire.DecodeObject(v, "the body", &body); err != nil {
@@ -81,7 +81,7 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 		}
 	}
 	q := doc.Query{Sort: body.Sort.byFields, After: string(body.After), Limit: limit}
-	q.Filter, err = where.parse("filter", l)
+	q.Filter, err = where.parse("filter", l, counted)
 	if err == nil && body.Sort.byScore {
 		q.Sort, err = filter.SortByScore(q.Filter)
 	}

@@ -90,7 +90,7 @@ func TestBodiesDoNotMultiply(t *testing.T) {
 
 // testQuota returns a quota that never waits for memory.
 func testQuota() *quota {
-	return &quota{expand: func(int) error { return nil }, maxSQL: node.MaxWriteBytes}
+	return &quota{expand: func(int) error { return nil }, maxSQL: node.MaxWriteBytes, maxParsed: minParsedQuota}
 }
 
 func TestStatementsShareQuota(t *testing.T) {

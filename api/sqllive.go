@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"sync/atomic"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -21,8 +20,6 @@ type liveHandler struct {
 	db      *node.SQL
 	streams *streamHandler
 	metrics *metrics.Live
-
-	keptBytes atomic.Int64 // the memory of all large statements; see keep
 }
 
 func (h *liveHandler) serve(w *response, r *request) error {
@@ -39,7 +36,7 @@ func (h *liveHandler) serve(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	release, err := h.keep(requested, w.budget.Size()/2)
+	release, err := h.streams.kept.keep(w, footprint(reflect.ValueOf(requested)), "statements and parameters")
 	if err != nil {
 		return err
 	}
@@ -83,23 +80,6 @@ func (h *liveHandler) count(run *node.LiveRun) {
 	if run.Executed {
 		h.metrics.Runs.Inc()
 	}
-}
-
-// keep accounts for the memory of statements until release is called. A connection can last for days, so its statements
-// must not hold memory for which requests wait. Large statements have a limit of their own instead.
-func (h *liveHandler) keep(statements []sqlStatement, limit int64) (release func(), err error) {
-	size := footprint(reflect.ValueOf(statements))
-	if size <= smallTransfer {
-		return func() {}, nil
-	}
-	release = func() { h.keptBytes.Add(-size) }
-	if h.keptBytes.Add(size) > max(limit, size) {
-		release()
-		return nil, fault.New(fault.Overloaded,
-			"this node has no memory for another live query with %d KiB of statements and parameters: "+
-				"try again later, or ask another node", size>>10)
-	}
-	return release, nil
 }
 
 // liveBody is the request body of /v1/sql/live: one statement, or a list of statements.

@@ -36,6 +36,7 @@ type streamHandler struct {
 	gaps       prometheus.Counter
 	limiter    *access.Limiter
 	refused    prometheus.Counter // the number of requests rejected by rate limits
+	kept       keptMemory
 }
 
 func (h *streamHandler) serve(w *response, r *request) error {
@@ -55,6 +56,13 @@ func (h *streamHandler) serve(w *response, r *request) error {
 	if s.filter, err = parseStreamFilter(r, s.live, h.limits); err != nil {
 		return err
 	}
+	// Memory in proportion to the URL belongs to the cost of the connection.
+	excess := s.filter.Content().Overhead() - bodyCopies*len(r.URL.RawQuery)
+	release, err := h.kept.keep(w, int64(excess), "parsed filters")
+	if err != nil {
+		return err
+	}
+	defer release()
 	if err := s.parseWindow(r, h.limits); err != nil {
 		return err
 	}

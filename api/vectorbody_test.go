@@ -200,7 +200,7 @@ func FuzzSearchBody(f *testing.F) {
 			}
 			return
 		}
-		q, err := s.query(testLimits)
+		q, err := s.query(testLimits, testQuota())
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.InvalidArgument && code != fault.PayloadTooLarge {
 				t.Fatalf("%v", err)

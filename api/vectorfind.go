@@ -64,6 +64,6 @@ func readPointFind(r *request, l *limits) (q *vector.FindQuery, err error) {
 	if string(where) == "{}" {
 		return q, nil
 	}
-	q.Filter, err = where.parse("filter", l)
+	q.Filter, err = where.parse("filter", l, r.newQuota())
 	return q, err
 }

@@ -41,7 +41,7 @@ func (h *searchHandlers) search(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	q, err := s.query(h.limits)
+	q, err := s.query(h.limits, r.newQuota())
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (h *searchHandlers) searchBatch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	queries, err := batchQueries(searches, wire.Lookup(body, "include_vector"), h.limits)
+	queries, err := batchQueries(searches, wire.Lookup(body, "include_vector"), h.limits, r.newQuota())
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (h *searchHandlers) searchBatch(w *response, r *request) error {
 
 // batchQueries validates the searches of a batch and converts them to queries. includeVector is the batch's
 // top-level "include_vector" field, or nil if it is absent.
-func batchQueries(searches []search, includeVector jsontext.Value, l *limits) ([]*vector.Query, error) {
+func batchQueries(searches []search, includeVector jsontext.Value, l *limits, counted *quota) ([]*vector.Query, error) {
 	queries, values := make([]*vector.Query, len(searches)), 0
 	for i := range searches {
 		if includeVector != nil {
@@ -92,7 +92,7 @@ func batchQueries(searches []search, includeVector jsontext.Value, l *limits) ([
 				return nil, err
 			}
 		}
-		q, err := searches[i].query(l)
+		q, err := searches[i].query(l, counted)
 		if err != nil {
 			return nil, fault.InOperation(err, i)
 		}
@@ -252,7 +252,7 @@ func decodeTextWeight(v jsontext.Value) (*float64, error) {
 }
 
 // query validates the search and converts it to a vector.Query.
-func (s *search) query(l *limits) (*vector.Query, error) {
+func (s *search) query(l *limits, counted *quota) (*vector.Query, error) {
 	switch k := s.k.Value; {
 	case k == 0 || k > uint64(l.k):
 		return nil, fault.New(fault.InvalidArgument, "invalid k: %d, it must be from 1 to %d (MAX_K)", k, l.k)
@@ -284,7 +284,7 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 		q.GroupLimit = int(min(s.groupLimit.Value, math.MaxInt32))
 	}
 	if s.text.Text != nil || s.text.Language != nil || s.text.In != nil {
-		if q.Text, err = s.text.parse(); err != nil {
+		if q.Text, err = s.text.parse(counted); err != nil {
 			return nil, err
 		}
 	}
@@ -293,7 +293,7 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 	if string(s.filter) == "{}" && !s.hasFilters {
 		return q, nil
 	}
-	q.Filter, err = s.filter.parse("filters", l)
+	q.Filter, err = s.filter.parse("filters", l, counted)
 	return q, err
 }
 

@@ -51,6 +51,7 @@
 //	rename.go                                a filter for the same values at other paths
 //	empty.go, key.go, ambiguity.go, shape.go properties of a filter
 //	keyindex.go                              finds the filters that an item may match
+//	memory.go                                the memory of a parsed filter
 //	memo.go                                  shares the scan of a document among filters
 //	work.go                                  the cost of evaluating a filter, and its limit
 //	scan.go, path.go, quote.go               reading JSON without decoding it

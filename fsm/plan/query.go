@@ -112,6 +112,14 @@ func deleteQuery(model record.Model, d record.DocDelete, format uint64) (q *Quer
 	return q, nil
 }
 
+// Overhead estimates the memory that q takes besides the copies of its text. See filter.Filter.Overhead.
+func (q *Query) Overhead() int {
+	if q.Update != nil {
+		return q.Update.Overhead()
+	}
+	return q.Filter.Overhead()
+}
+
 // Scans reports whether the query might have to examine the whole collection when no index is available.
 func (q *Query) Scans() bool {
 	_, byID := q.Filter.ID()

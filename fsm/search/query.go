@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -102,6 +103,15 @@ type pattern struct {
 
 // Ranks reports whether the query has a word by which to rank. If not, all matches score 0.
 func (q *Query) Ranks() bool { return q.ranks }
+
+// Overhead estimates the memory that q takes besides the copies of its words.
+func (q *Query) Overhead() int {
+	n := cap(q.words)*int(unsafe.Sizeof(word{})) + cap(q.phrases)*int(unsafe.Sizeof(phrase{}))
+	for i := range q.phrases {
+		n += cap(q.phrases[i].sequence) * int(unsafe.Sizeof(pattern{}))
+	}
+	return n
+}
 
 // Paths returns the paths whose word indexes Run uses for q.
 func (q *Query) Paths() []string {
