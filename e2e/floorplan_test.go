@@ -115,7 +115,8 @@ var floorPlan = map[string][]string{
 	"fsm/spill":  {"fsm/tree"},
 	"fsm/sqlite": {
 		"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/engine", "fsm/sqlite/lull", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax",
-		"fsm/sqlite/watch", "internal/chars", "internal/durable", "internal/fault", "internal/space", "internal/task",
+		"fsm/sqlite/watch", "internal/chars", "internal/durable", "internal/fault", "internal/resources", "internal/space",
+		"internal/task",
 	},
 	"fsm/sqlite/dbfile":  {"fsm/record", "internal/durable", "internal/fault", "internal/space"},
 	"fsm/sqlite/engine":  {"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax"},

@@ -26,7 +26,7 @@ type statement struct {
 	listsTables bool     // the statement is PRAGMA table_list
 	params      int
 	bound       int    // bytes of bound parameters
-	size        int    // the size of the compiled program in bytes; 0 until quota.compile measures it
+	size        int    // the size of the compiled program in bytes
 	paidBy      *quota // the last quota that was charged for compiling the statement
 }
 
@@ -42,6 +42,7 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
 		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables, defines: a.defines,
 	}
+	s.size = s.Status(sqlite3.STMTSTATUS_MEMUSED, false)
 	if readsCatalog {
 		c.host.KeepPlan(s.program)
 	}

@@ -21,6 +21,7 @@
 //	pin.go                                       earlier versions, for transactions that only read
 //	temporary.go                                 the temporary objects of a transaction
 //	conn.go, addressspace.go, stack.go           a connection to the engine, and its memory
+//	writermemory.go                              how much memory a record may use
 //	compile.go, rows.go                          compiling a client's statement; its parameters and rows
 //	statementcache.go                            which compiled statements a connection may reuse
 //	replaylog.go                                 which entries the file contains, and their results

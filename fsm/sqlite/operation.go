@@ -95,7 +95,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		return w.tryExec(op, true)
 	}
 	if err != nil {
-		f, err := w.refuse(err, op.rules)
+		f, err := w.refuse(err, &op)
 		if err == nil && op.approved && exceedsCost(f) {
 			err = errCannotFollow(f)
 		}
@@ -115,6 +115,8 @@ func (w *writer) runAtomically(op operation, left *budget) (all execResult, err 
 	defer guardEngine(&err)()
 	if op.approved {
 		defer w.liftLimits()()
+	} else if op.isMeasured() {
+		defer w.limitMemory()()
 	}
 	if w.mark >= 0 && !w.marked {
 		if err := w.c.exec(sqlMark); err != nil {

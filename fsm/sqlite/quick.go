@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/ncruces/go-sqlite3"
-
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/engine"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -80,9 +78,6 @@ func (q *quota) start(s *record.SQLStatement) error {
 func (q *quota) compile(s *statement) error {
 	if !q.rehearses() || s.paidBy == q {
 		return nil
-	}
-	if s.size == 0 {
-		s.size = s.Status(sqlite3.STMTSTATUS_MEMUSED, false)
 	}
 	s.paidBy = q
 	return q.spend(s.size / engine.BytesPerStep)

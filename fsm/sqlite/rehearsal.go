@@ -42,6 +42,7 @@ func (s *Store) Rehearse(now int64) (*Rehearsal, error) {
 			return nil, s.fatal(err)
 		}
 	}
+	s.w.freeMemory = measuredMemory()
 	return &Rehearsal{s: s, now: now, began: time.Now()}, nil
 }
 

@@ -23,27 +23,28 @@ func (f *statementError) Unwrap() error { return f.err }
 
 // refuse rolls back the current record, which has failed with the given error, and returns the fault for
 // the client. The second result is set instead if this machine has failed, for example with an I/O error.
-func (w *writer) refuse(cause error, rules rules) (*fault.Error, error) {
+func (w *writer) refuse(cause error, op *operation) (*fault.Error, error) {
 	f, lost := w.c.classify(cause)
 	if lost != nil {
-		return w.refusePanic(lost)
+		return w.refusePanic(lost, op.isMeasured())
 	}
 	if f == nil {
 		return nil, cause
 	}
-	if f == errFull && !rules.reportsFull {
+	if f == errFull && !op.rules.reportsFull {
 		f = errGrowth
 	}
 	w.forgetSchema()
 	return locate(*f, cause), w.rollbackRecord()
 }
 
-// refusePanic is like refuse, but handles a panic of the engine, which requires a new connection.
-func (w *writer) refusePanic(p *enginePanic) (*fault.Error, error) {
+// refusePanic is like refuse, but handles a panic of the engine, which requires a new connection. measured is
+// true if the log will decide what a lack of memory means for the record.
+func (w *writer) refusePanic(p *enginePanic, measured bool) (*fault.Error, error) {
 	if w.c.host.IOErr != nil {
 		return nil, p
 	}
-	if w.space < writerSpace && p.outOfMemory() {
+	if w.space < writerSpace && p.outOfMemory() && !measured {
 		// Nodes with more address space may run the statement successfully, so this node must stop instead
 		// of refusing it.
 		return nil, errors.Join(errWriterSpace, w.reconnect())
@@ -227,7 +228,10 @@ func (w *writer) control(sql string) error {
 
 // detach hands the writer over to a Lane, which uses it on a background goroutine. ctx is the Lane's
 // context. The writer's transaction must be empty.
-func (w *writer) detach(ctx context.Context) { w.ctx, w.detached, w.mark = ctx, true, -1 }
+func (w *writer) detach(ctx context.Context) {
+	w.ctx, w.detached, w.mark = ctx, true, -1
+	w.freeMemory = measuredMemory()
+}
 
 // attach takes the writer back from a Lane's background goroutine. It rolls back the Lane's transaction
 // unless keep is true.

@@ -98,7 +98,7 @@ func (s *session) endAfter(err error) (*fault.Error, error) {
 	switch f, lost := s.w.c.classify(err); {
 	case lost != nil:
 		s.w.done = nil // The transaction has ended, so the new connection must not repeat its steps.
-		return s.w.refusePanic(lost)
+		return s.w.refusePanic(lost, false)
 	case f != nil:
 		return f, nil
 	}

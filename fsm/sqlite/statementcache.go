@@ -16,6 +16,9 @@ const (
 	// the maximum length of their text.
 	maxCached    = 256
 	maxCachedLen = 16 << 10
+	// maxCachedBytes limits the compiled programs in the cache. A short text can have a program of megabytes, for
+	// example if it uses a view or the parameter ?32766.
+	maxCachedBytes = 16 << 20
 	// maxBound is how many bytes of bound parameters a cached statement may retain.
 	maxBound = 64 << 10
 )
@@ -24,6 +27,7 @@ const (
 type statementCache struct {
 	c      *conn
 	byText map[string]*statement
+	bytes  int // the size of the programs in byText
 }
 
 // prepare returns a compiled statement for a client's text, from the cache if possible.
@@ -33,6 +37,7 @@ func (k *statementCache) prepare(text []byte) (*statement, error) {
 			return s, nil
 		}
 		delete(k.byText, s.SQL())
+		k.bytes -= s.size
 		_ = s.Close()
 	}
 	sql := string(text)
@@ -41,10 +46,12 @@ func (k *statementCache) prepare(text []byte) (*statement, error) {
 		return nil, err
 	}
 	if len(sql) <= maxCachedLen && !s.schema && !s.once {
-		if len(k.byText) == maxCached {
+		isLarge := k.bytes+s.size > maxCachedBytes && !k.c.host.KeepsHistory
+		if len(k.byText) == maxCached || isLarge {
 			k.clear()
 		}
 		k.byText[sql] = s
+		k.bytes += s.size
 	}
 	return s, nil
 }
@@ -73,6 +80,7 @@ func (k *statementCache) clear() {
 		_ = s.Close()
 	}
 	clear(k.byText)
+	k.bytes = 0
 }
 
 // forgetPrograms ensures that every statement of a client or of a virtual table is compiled again before it runs.

@@ -10,16 +10,6 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-const (
-	// writerMemory is the engine's memory limit for the writing connection. Earlier statements
-	// retain some of it, and how much differs between nodes. A statement that runs out of
-	// memory is therefore retried on a new connection, and refused only if it fails there too.
-	writerMemory = 1 << 30
-	// writerSpace is the address space of the writing connection. It is larger than writerMemory to allow
-	// for fragmentation.
-	writerSpace = 2 * writerMemory
-)
-
 // writer runs the SQL records of log entries, each entry in one transaction. A transaction is always open,
 // so that other programs can read the database but not change it.
 //
@@ -54,6 +44,10 @@ type writer struct {
 	meterScale     func() float64     // see Config.MeterScale
 	onWrite        func(table string) // see Config.OnWrite
 	onRefusedStep  func()             // see Config.OnRefusedStep
+
+	// schemaMemory is the memory that the connection had after it had loaded the schema, and freeMemory is the result of
+	// measuredMemory at the start of the current Rehearsal or Lane.
+	schemaMemory, freeMemory int64
 
 	// trusted is true if any step of the current background transaction has record.SQLLimits.Trusted set.
 	trusted bool
@@ -97,7 +91,7 @@ func openWriter(
 	}
 	w := &writer{
 		location: loc, usage: usage, shrinking: shrinking, space: space, committed: committed,
-		ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
+		freeMemory: measuredMemory(), ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
 	}
 	return w, w.connect()
 }
@@ -122,6 +116,7 @@ func (w *writer) tryConnect() error {
 	})
 	c.host.Written = w.dirty.add
 	w.c, w.log = c, &changeLog{c: c}
+	w.schemaMemory = c.host.Memory()
 	w.growth.connect(c)
 	w.replayLog = replayLog{c}
 	w.keys = foreignKeys{c: c, log: w.log, newBudget: w.newBudget, schemaChanged: func() { w.schema = true }}

@@ -5,6 +5,7 @@ package resources
 import (
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 )
 
 // initialProcessors is GOMAXPROCS before the program has raised it. It never changes.
@@ -32,3 +33,10 @@ func BulkCores() int {
 // HeapLimit returns the bytes that the Go runtime may use, or math.MaxInt64 if there is no limit. In a node, it
 // follows the container's limit and the memory in use outside of the heap, so callers should not keep the result.
 func HeapLimit() int64 { return debug.SetMemoryLimit(-1) }
+
+// FreeHeap returns the part of HeapLimit that the objects which survived the last garbage collection leave free.
+func FreeHeap() int64 {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	return max(HeapLimit()-int64(live[0].Value.Uint64()), 0)
+}

@@ -46,6 +46,29 @@ func (h *Host) SetHeapLimit(bytes int64) { h.env.Xsqlite3_hard_heap_limit64(byte
 // Memory returns how many bytes the engine holds, not counting its stack.
 func (h *Host) Memory() int64 { return int64(len(h.env.Buf)) - StackSpace }
 
+// LimitMemory makes allocations fail that would raise Memory above the given size, until UnlimitMemory is called. Unlike
+// the limit of SetHeapLimit, it includes the gaps between the allocations.
+func (h *Host) LimitMemory(bytes int64) {
+	const pageBytes = 64 << 10 // the unit in which the engine's memory grows
+	h.UnlimitMemory()
+	h.maxPages = h.env.Max
+	h.env.Max = min(h.maxPages, (bytes+StackSpace)/pageBytes)
+}
+
+// UnlimitMemory removes the limit of LimitMemory, if there is one.
+func (h *Host) UnlimitMemory() {
+	if h.maxPages != 0 {
+		h.env.Max, h.maxPages = h.maxPages, 0
+	}
+}
+
+// withoutMemoryLimit suspends the limit of LimitMemory until resume is called.
+func (h *Host) withoutMemoryLimit() (resume func()) {
+	limit := h.env.Max
+	h.env.Max = max(limit, h.maxPages)
+	return func() { h.env.Max = limit }
+}
+
 // Free closes the files of the connection and frees its memory without calling the engine, which may have failed.
 // Neither h nor the connection may run anything afterwards.
 func (h *Host) Free() error { return h.env.Close() }

@@ -61,6 +61,7 @@ func (h *Host) hookFiles(vfs uint32) bool {
 		return func(int32, int64, int32) int32 { return 0 }
 	}) && wrap(h, methods+methodShmMap, func(call shmMapFunc) shmMapFunc {
 		return func(file, region, size, extend, out int32) int32 {
+			defer h.withoutMemoryLimit()() // SQLite would report a lack of memory for the WAL index as an I/O error.
 			return h.saveError(call(file, region, size, extend, out))
 		}
 	})
