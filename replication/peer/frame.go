@@ -2,7 +2,6 @@ package peer
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,8 +31,10 @@ const (
 	frameHeadLen    = 4 + 4 + 8 + 4 + 1
 	MaxMessageBytes = 40 << 20 // the maximum size of a frame's payload
 
-	// payloadStep is the most memory that is allocated before the payload arrives.
-	payloadStep = 1 << 20
+	// payloadStep is the most memory that is allocated before the payload arrives. The buffer then grows by the
+	// factor payloadGrowth, up to the exact length.
+	payloadStep   = 1 << 20
+	payloadGrowth = 8
 )
 
 var (
@@ -88,16 +89,18 @@ func readFrameHead(r *bufio.Reader) (f frame, err error) {
 
 // readPayload reads the payload of f from r, and verifies the checksum of header and payload.
 func (f frame) readPayload(r io.Reader) ([]byte, error) {
-	var b bytes.Buffer
-	// The extra bytes.MinRead keeps the buffer from growing just to detect the end of the payload.
-	b.Grow(min(f.length, payloadStep) + bytes.MinRead)
-	if _, err := io.CopyN(&b, r, int64(f.length)); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
+	payload := []byte{}
+	for len(payload) < f.length {
+		received := len(payload)
+		size := min(f.length, max(payloadStep, payloadGrowth*received))
+		payload = append(make([]byte, 0, size), payload...)[:size]
+		if _, err := io.ReadFull(r, payload[received:]); err != nil {
+			if errors.Is(err, io.EOF) {
+				err = io.ErrUnexpectedEOF
+			}
+			return nil, err
 		}
-		return nil, err
 	}
-	payload := b.Bytes()
 	if crc32.Update(f.head, castagnoli, payload) != f.sum {
 		return nil, errFrameSum
 	}

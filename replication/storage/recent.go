@@ -31,12 +31,17 @@ func (r *recent) add(logs []*raft.Log) {
 	}
 }
 
-// trim evicts entries so that the remaining entries fit in recentBytes, and prefers to keep newer entries. newest
-// is the index of the last entry. The caller must hold mu.
+// trim evicts entries so that the remaining entries fit in recentBytes, and prefers to keep newer entries. One larger
+// entry may stay until two entries follow it, because raft reads it repeatedly until then, and each read from the disk
+// allocates twice its size. newest is the index of the last entry. The caller must hold mu.
 func (r *recent) trim(newest uint64) {
-	room := recentBytes
+	room, hasLarge := recentBytes, false
 	for age := range uint64(recentEntries) {
 		slot := &r.entries[(newest+recentEntries-age)%recentEntries]
+		if len(slot.Data) > recentBytes && age < 2 && !hasLarge {
+			hasLarge = true
+			continue
+		}
 		if len(slot.Data) > room {
 			*slot = raft.Log{}
 		}

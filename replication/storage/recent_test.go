@@ -61,12 +61,17 @@ func TestRecentEntries(t *testing.T) {
 	read(last-1, 2, 0)
 	read(last-2, 1, 0)
 
-	long := &raft.Log{Index: last, Term: 2, Data: make([]byte, recentBytes+1)}
-	must(t, s.StoreLog(long))
-	disk.reads = 0
-	must(t, s.GetLog(last, new(raft.Log)))
-	if disk.reads != 1 {
-		t.Error("a long entry is kept in memory")
+	for following, reads := range []int{0, 0, 1} {
+		next := entry(last+uint64(following), 2)
+		if following == 0 {
+			next.Data = make([]byte, recentBytes+1)
+		}
+		must(t, s.StoreLog(next))
+		disk.reads = 0
+		must(t, s.GetLog(last, new(raft.Log)))
+		if disk.reads != reads {
+			t.Errorf("a long entry that %d entries follow was read %d times from the disk", following, disk.reads)
+		}
 	}
 }
 
