@@ -144,6 +144,14 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 	return b.buf, err
 }
 
+// forget frees a large body once the handler has decoded it. Only its start remains, which decides where the request
+// waits for memory. The body must not be read again.
+func (b *bodyReader) forget() {
+	if len(b.buf) > largeBody {
+		b.buf = bytes.Clone(b.buf[:smallTransfer])
+	}
+}
+
 // correctKind makes the request an SQL write in the memory budget if the given start of its content shows that it is one.
 func (b *bodyReader) correctKind(r *http.Request, start []byte) error {
 	transfer := &b.w.transfer

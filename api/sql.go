@@ -192,6 +192,7 @@ func (h *sqlHandlers) run(w *response, r *request, x *exec) (res record.Result, 
 	if x.call != nil {
 		return h.execCall(r, x)
 	}
+	r.body.forget()
 	if tx == nil {
 		return h.db.Exec(r.deadline(), x.SQLExec, &r.write)
 	}

@@ -20,6 +20,27 @@ type proposal struct {
 	encoded    []byte // the record, without a header
 }
 
+// largeProposal is the size from which it pays to keep only one copy of a write while it waits for its result.
+const largeProposal = 1 << 20
+
+// wrap returns the request that proposes p with the header h. Afterwards, the parts of a large request and p refer to the
+// same bytes.
+func (p *proposal) wrap(h record.Header) (record.Request, error) {
+	request := record.Wrap(h, p.encoded)
+	if len(p.encoded) < largeProposal {
+		return request, nil
+	}
+	request, err := record.Unwrap(request.Encoded)
+	if err != nil {
+		return request, err
+	}
+	p.encoded = request.Operation
+	if x, ok := p.operations[0].(*record.SQLExec); ok && !p.inTx {
+		*x, err = record.DecodeSQLExec(p.encoded)
+	}
+	return request, err
+}
+
 // prepare validates op without looking at the data, and returns it in the form in which it is proposed.
 // Every operation passes through prepare, including the operations of transactions. SQL has further checks;
 // see SQL.check.
@@ -88,7 +109,10 @@ func (n *Node) send(ctx context.Context, h record.Header, p *proposal, w *Write)
 		}
 		defer grant.Release()
 	}
-	request := record.Wrap(h, p.encoded)
+	request, err := p.wrap(h)
+	if err != nil {
+		return record.Result{}, err
+	}
 	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, gate)
 	res, err := n.replicate(ctx, request.Encoded)
 	forget(err)
@@ -122,7 +146,10 @@ func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Wri
 	}
 	for deadline := time.Now().Add(wait.limit); ; wait.limit = max(time.Until(deadline), 0) {
 		h.Waiter, h.WaitMS = newWaiter(), wait.limit.Milliseconds()
-		request := record.Wrap(h, p.encoded)
+		request, err := p.wrap(h)
+		if err != nil {
+			return record.Result{}, err
+		}
 		forget := watchCost(n.fsm.Meters(), request.Body, w.Meter, measured)
 		res, err := n.sqlQueue.submit(ctx, request.Waiter, request.Encoded, wait.grant)
 		forget(err)
