@@ -18,9 +18,10 @@ import (
 // store would need twice its size in memory.
 const (
 	// Between collections, a small heap may grow to twice its live size plus garbageHeadroom, up to about
-	// smallHeap.
+	// smallHeap. The live size counts only up to scanFactor times the memory that the collector has to scan.
 	smallHeap       = 256 << 20
 	garbageHeadroom = 48 << 20
+	scanFactor      = 8
 	// largeHeapPercent is the GOGC value at the boundary between small and large heaps. A heap above
 	// smallHeap gets at most this value, and a smaller heap gets at least this value.
 	largeHeapPercent = 50
@@ -147,12 +148,13 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 	}
 }
 
-// gcPercent returns the GOGC value for a heap, given its live size and its scannable size in bytes. A large
-// heap with little to scan, such as a heap full of vectors, is cheap to collect and gets a lower value.
+// gcPercent returns the GOGC value for a heap, given its live size and its scannable size in bytes. A heap
+// with little to scan, such as a heap full of vectors or of the copies of a large request, is cheap to collect and gets a
+// lower value.
 func gcPercent(live, scanned uint64) int {
 	if live >= smallHeap {
 		return int(min(max(scanned, smallHeap)*100/live, largeHeapPercent))
 	}
-	headroom := min(live+garbageHeadroom, smallHeap-live)
+	headroom := min(min(live, scanFactor*scanned)+garbageHeadroom, smallHeap-live)
 	return int(min(max(headroom*100/max(live, 1), largeHeapPercent), maxPercent))
 }
