@@ -11,36 +11,56 @@ import (
 // The memory budget charges a request for its body. This file charges the requests that stand for much more than their
 // bodies. docs/decisions/0060-expansion.md lists the ways in which that can happen.
 
-// minParsedQuota is the memory that the parsed parts of a request may take on any node.
-const minParsedQuota = 64 << 20
+const (
+	// minParsedQuota is the memory that the parsed parts of a request may take on any node.
+	minParsedQuota = 64 << 20
+	// On a small node, a request may take 1/loggedShare of the memory budget in the log. Each node needs about ten times as
+	// much memory to replicate and apply it.
+	loggedShare = 3
+)
 
 // quota counts the memory that the parts of a request take once they are decoded.
 type quota struct {
 	// expand obtains the memory for a body of the given size.
 	expand func(size int) error
-	// sql is the size of the statements and their parameters. Like a body, they are copied on their way to the log.
-	sql, maxSQL int
-	// parsed is the overhead of the filters, updates and search texts, which exist only once.
+	// logged is the size of the statements, parameters and vectors. Like a body, they are copied on their way to the log.
+	logged, maxLogged int
+	// parsed is the overhead of the filters, updates, search texts and libSQL steps, which exist only once.
 	parsed, maxParsed int
 }
 
 func (r *request) newQuota() *quota {
+	memory, maxBody := int(r.body.w.budget.Size()), r.body.limits.maxBytes
 	return &quota{
 		expand:    r.expand,
-		maxSQL:    max(node.MaxWriteBytes, r.body.limits.maxBytes),
-		maxParsed: max(minParsedQuota, int(r.body.w.budget.Size())),
+		maxLogged: max(withTolerance(maxBody), min(memory/loggedShare, node.MaxWriteBytes)),
+		maxParsed: max(minParsedQuota, memory),
 	}
 }
 
-// size returns the size of a body that takes as much memory as the counted parts.
-func (q *quota) size() int { return q.sql + q.parsed/bodyCopies }
+// withTolerance returns the size up to which the encoded form of an ordinary body of the given size can grow.
+func withTolerance(size int) int { return size + size/4 }
 
-// takeSQL counts statements that take n bytes with their parameters. It must precede a large allocation for them.
-func (q *quota) takeSQL(n int) error {
-	if q.sql += n; q.sql > q.maxSQL {
+// size returns the size of a body that takes as much memory as the counted parts.
+func (q *quota) size() int { return q.logged + q.parsed/bodyCopies }
+
+// takeLogged counts a part that takes n bytes in the log. If that can be many times the size of the body, the part must
+// be counted before it is built.
+func (q *quota) takeLogged(n int) error {
+	if q.logged += n; q.logged > q.maxLogged {
 		return fault.New(fault.PayloadTooLarge,
-			"the statements have more than %d bytes if each statement's params are counted: send them in several requests",
-			q.maxSQL)
+			"the request has more than %d bytes once its vectors and each statement's params are encoded, which is the "+
+				"limit for this node's memory and MAX_BODY_BYTES: split it into several requests", q.maxLogged)
+	}
+	return q.expand(q.size())
+}
+
+// takeParsed counts parsed parts that take n bytes.
+func (q *quota) takeParsed(n int) error {
+	if q.parsed += n; q.parsed > q.maxParsed {
+		return fault.New(fault.PayloadTooLarge,
+			"the filters, search texts or steps of the request take more than %d MiB once they are parsed, "+
+				"which is the limit for this node's memory: split it into several requests", q.maxParsed>>20)
 	}
 	return q.expand(q.size())
 }
@@ -53,25 +73,20 @@ func parseCounted[T interface{ Overhead() int }](q *quota, parse func() (T, erro
 		return parsed, err
 	}
 	overhead := first.Overhead()
-	if q.parsed += overhead; q.parsed > q.maxParsed {
-		return parsed, fault.New(fault.PayloadTooLarge,
-			"the filters, updates and search texts take more than %d MiB once they are parsed, "+
-				"which is the limit for this node's memory: send them in several requests", q.maxParsed>>20)
-	}
 	if overhead <= bodyCopies*smallTransfer {
-		return first, q.expand(q.size())
+		return first, q.takeParsed(overhead)
 	}
-	if err := q.expand(q.size()); err != nil {
+	if err := q.takeParsed(overhead); err != nil {
 		return parsed, err
 	}
 	return parse()
 }
 
-// expand makes the request hold the memory for a body of about the given size, and waits for it if necessary. It
-// tolerates a quarter more than the request holds, so that a growing request seldom has to ask the budget.
+// expand makes the request hold the memory for a body of about the given size, and waits for it if necessary. The
+// tolerance spares ordinary requests a second wait.
 func (r *request) expand(size int) error {
 	held := max(int(r.body.w.bodyBytes/bodyCopies), smallTransfer)
-	if size <= held+held/4 {
+	if size <= withTolerance(held) {
 		return nil
 	}
 	if writesSQL := r.body.writesSQL; writesSQL != nil && r.body.w.bodyBytes == 0 && writesSQL(r.body.buf) {

@@ -51,9 +51,10 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 	client := hrana.Client{
 		DB: h.db, Log: w.log,
 		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
-		Trusted:  r.write.SQLLimits.Trusted,
-		Executed: func(tx string, x *record.SQLExec, err error) { auditSQL(w, r, err, tx, x) },
-		ReserveWrite: func(size int, inTx bool) error {
+		Trusted:    r.write.SQLLimits.Trusted,
+		Executed:   func(tx string, x *record.SQLExec, err error) { auditSQL(w, r, err, tx, x) },
+		CountSteps: r.newQuota().takeParsed,
+		Expand: func(size int, inTx bool) error {
 			w.transfer.Urgent = w.transfer.Urgent || inTx // The holders of the memory may be waiting for the write lock.
 			return r.expand(size)
 		},

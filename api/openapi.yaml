@@ -2415,6 +2415,7 @@ paths:
         | rows that a request returns, with 16 bytes for each value besides its text or blob | 8 MiB |
         | names of the returned columns, or of the changed tables | 60 MiB |
         | statements in a script | 1,048,576 |
+        | statements and parameters of a request, with a copy of a named value for each statement | 20 to 32 MiB, depending on the node's memory |
         | concurrent NDJSON queries per node that exceed the usual row limit | 16 |
         | nested savepoints | 256 |
         | open transactions | 4,096 |

@@ -90,7 +90,7 @@ func TestBodiesDoNotMultiply(t *testing.T) {
 
 // testQuota returns a quota that never waits for memory.
 func testQuota() *quota {
-	return &quota{expand: func(int) error { return nil }, maxSQL: node.MaxWriteBytes, maxParsed: minParsedQuota}
+	return &quota{expand: func(int) error { return nil }, maxLogged: node.MaxWriteBytes, maxParsed: minParsedQuota}
 }
 
 func TestStatementsShareQuota(t *testing.T) {
@@ -105,7 +105,7 @@ func TestStatementsShareQuota(t *testing.T) {
 		}
 		for limit, fits := range map[int]bool{2000: false, 2050: true} {
 			q := testQuota()
-			q.maxSQL = limit
+			q.maxLogged = limit
 			if _, err := body.exec(sqlGrant{quota: q}); (err == nil) != fits {
 				t.Errorf("%s with a limit of %d: %v", text, limit, err)
 			}

@@ -14,6 +14,7 @@
 //	request.go, params.go, body.go           a request, its query and its body
 //	response.go, download.go                 a response, and long responses
 //	memory.go, footprint.go, bodykind.go     how bodies and responses are charged to the memory budget
+//	expansion.go                             requests that stand for much more than their bodies
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, signin.go, grants.go            authentication and authorization

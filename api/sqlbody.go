@@ -176,11 +176,11 @@ func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (*record.SQLEx
 		}
 		script.Values = named.Get
 	}
-	size, err := script.Size(g.quota.maxSQL)
+	size, err := script.Size(g.quota.maxLogged)
 	if err != nil {
 		return nil, err
 	}
-	if err := g.quota.takeSQL(size); err != nil {
+	if err := g.quota.takeLogged(size); err != nil {
 		return nil, err
 	}
 	return script.Record(size)

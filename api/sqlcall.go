@@ -100,7 +100,7 @@ func (g sqlGrant) callListed(name string, params jsontext.Value) (record.SQLStat
 	if err != nil {
 		return bound, err
 	}
-	return bound, g.quota.takeSQL(bound.Size())
+	return bound, g.quota.takeLogged(bound.Size())
 }
 
 func callSet(set *access.Set, name string, params jsontext.Value) (*node.SQLCall, error) {

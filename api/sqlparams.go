@@ -15,7 +15,7 @@ func bindParams(sql []byte, params jsontext.Value, q *quota) (s record.SQLStatem
 		if s.Params, err = decodeParams(params); err != nil {
 			return s, err
 		}
-		return s, q.takeSQL(s.Size())
+		return s, q.takeLogged(s.Size())
 	}
 	named, err := wire.DecodeNamedSQLParams(params)
 	if err != nil {
@@ -26,7 +26,7 @@ func bindParams(sql []byte, params jsontext.Value, q *quota) (s record.SQLStatem
 		return s, err
 	}
 	// Count the values before they are copied, because the name ?32766 stands for that many parameters.
-	if err := q.takeSQL(s.Size() + record.SizeOfSQLValues(values)); err != nil {
+	if err := q.takeLogged(s.Size() + record.SizeOfSQLValues(values)); err != nil {
 		return s, err
 	}
 	s.Params = record.CollectSQLParams(values)

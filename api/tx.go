@@ -157,7 +157,11 @@ func (h *txHandler) transact(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors, r.newQuota())
+	counted := r.newQuota()
+	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors, counted)
+	if refused == nil {
+		refused = counted.takeLogged(len(r.vectors.values)) // A number of one digit takes four bytes.
+	}
 	records := make([]node.Operation, 0, len(operations))
 	for i, op := range operations {
 		if err := op.authorize(r); err != nil {

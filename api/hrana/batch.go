@@ -59,8 +59,13 @@ func (s *stream) sequence(ctx context.Context, t text) error {
 	if err != nil {
 		return err
 	}
-	if syntax.Count(script) > maxElements {
+	count := syntax.Count(script)
+	if count > maxElements {
 		return refuse("a sequence may have at most %d statements", maxElements)
+	}
+	// A body is charged several times its size, whereas a step exists only once.
+	if err := s.expand(count * stepBytes / 4); err != nil {
+		return err
 	}
 	statements, err := syntax.Split(script)
 	if err != nil {
@@ -228,10 +233,8 @@ func (b *batchRun) gather(
 		for p := range st.Params.All {
 			size += len(p.Bytes) + 8
 		}
-		if reserve := b.s.db.ReserveWrite; reserve != nil {
-			if err := reserve(size, b.s.Tx.ID != ""); err != nil {
-				return nil, nil, err
-			}
+		if err := b.s.expand(size); err != nil {
+			return nil, nil, err
 		}
 	}
 	return group, nil, nil

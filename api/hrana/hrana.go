@@ -48,9 +48,12 @@ type Client struct {
 	// Executed, if not nil, is called after write statements have run, with their transaction id and their
 	// error.
 	Executed func(tx string, x *record.SQLExec, err error)
-	// ReserveWrite, if not nil, is called as writes are combined into one record, with the size that they have reached.
-	// That size can exceed the body's, because a stored text can be used many times. inTx is true if a transaction is open.
-	ReserveWrite func(size int, inTx bool) error
+	// CountSteps, if not nil, is called before a request runs, with the memory that its steps and their results will take.
+	// If it fails, the request is refused.
+	CountSteps func(bytes int) error
+	// Expand, if not nil, waits until the request may take as much memory as a body of the given size. A stored text that
+	// is used many times can need that, and so can a sequence. inTx is true if a transaction is open.
+	Expand func(size int, inTx bool) error
 	// Reserve, if not nil, is called with the approximate size of the response before it is encoded. If the request
 	// is repeatable, because it has not tried to write and no transaction spans other requests, Reserve may fail it.
 	Reserve func(size int64, repeatable bool) error
@@ -67,6 +70,9 @@ type Response struct {
 func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	var p pipelineRequest
 	if err := parse(body, &p); err != nil {
+		return nil, err
+	}
+	if err := c.countSteps(p.steps()); err != nil {
 		return nil, err
 	}
 	s, err := c.resume(p.Baton)
@@ -97,6 +103,9 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 	if err := parse(body, &r); err != nil {
 		return nil, err
 	}
+	if err := c.countSteps(len(r.Batch.Steps)); err != nil {
+		return nil, err
+	}
 	s, err := c.resume(r.Baton)
 	if err != nil {
 		return nil, err
@@ -107,6 +116,24 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 		return nil, err
 	}
 	return s.db.response(res.appendEntries(appendLine(buf, s.suspend(ctx)))), nil
+}
+
+// stepBytes is the approximate memory of a decoded step with its result or error. Its JSON can be as short as 20 bytes.
+const stepBytes = 400
+
+func (c Client) countSteps(n int) error {
+	if c.CountSteps == nil {
+		return nil
+	}
+	return c.CountSteps(n * stepBytes)
+}
+
+// expand calls Client.Expand.
+func (s *stream) expand(size int) error {
+	if s.db.Expand == nil {
+		return nil
+	}
+	return s.db.Expand(size, s.Tx.ID != "")
 }
 
 // responseBuffer reserves the memory for the results that the stream has collected, and returns an empty buffer for

@@ -80,6 +80,17 @@ type pipelineRequest struct {
 
 func (p *pipelineRequest) check() error { return require(p.Requests != nil, "requests") }
 
+// steps returns the number of requests and of the steps of their batches.
+func (p *pipelineRequest) steps() int {
+	n := len(p.Requests)
+	for _, r := range p.Requests {
+		if r.Batch != nil {
+			n += len(r.Batch.Steps)
+		}
+	}
+	return n
+}
+
 type cursorRequest struct {
 	Baton string `json:"baton"`
 	Batch *batch `json:"batch"`
