@@ -14,6 +14,7 @@
 //	primary.go, twin.go             the node, and the second state machine
 //	order.go, rules.go, plain.go    oracles: a naive sort, the rules of tokens, plain SQLite
 //	calls.go                        an oracle for the calls of a statement set
+//	peak.go                         the memory that a request may take
 //	shrink.go                       the fewest and shortest steps that still fail
 package main
 

@@ -165,7 +165,11 @@ func (r *runner) request(req *grammar.Request) error {
 	if err != nil {
 		return err
 	}
+	checkPeak := watchPeak(req)
 	res, err := r.send(req)
+	if err == nil {
+		err = checkPeak()
+	}
 	if err != nil || res == nil {
 		return err
 	}

@@ -1,0 +1,134 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// costlyRequest is a request whose decoded or logged form could be much larger than its body.
+type costlyRequest struct {
+	name, path string
+	body       func() any
+	status     int
+	rows       int   // the number of rows that the request inserts
+	growth     int64 // the limit on the growth of each node's peak memory, in MiB
+}
+
+func costlyRequests() []costlyRequest {
+	type object = map[string]any
+	const exec = "/v1/sql/exec"
+	script := func(statement string, n int, params object) func() any {
+		return func() any { return object{"script": true, "sql": strings.Repeat(statement, n), "params": params} }
+	}
+	dump := func() any {
+		var text strings.Builder
+		for i := range 570_000 {
+			fmt.Fprintf(&text, "INSERT INTO t VALUES(%d);", i)
+		}
+		return object{"script": true, "sql": text.String()}
+	}
+	statements := func() any {
+		one := object{"sql": "INSERT INTO t VALUES(?)" + strings.Repeat(",(?)", 29_999), "params": make([]int, 30_000)}
+		return object{"statements": slices.Repeat([]object{one}, 80)}
+	}
+	registers := func() any {
+		var values strings.Builder
+		for i := range 400 {
+			fmt.Fprintf(&values, "zeroblob(%d)||1,", 2_000_000+i)
+		}
+		return object{"sql": "INSERT INTO t SELECT length(max(" + values.String() + "0))"}
+	}
+	const sparse = "INSERT INTO t VALUES(?32766);"
+	return []costlyRequest{
+		{"sparse", exec, script(sparse, 75, object{"32766": 1}), 200, 75, 150},
+		{"dump", exec, dump, 200, 570_000, 200},
+		{"parameters", exec, statements, 200, 80 * 30_000, 200},
+		{"selects", exec, script("SELECT:a,:b;", 1_000_000, object{"a": 1, "b": 2}), 400, 0, 200},
+		{"too sparse", exec, script(sparse, 1000, object{"32766": 1}), 413, 0, 50},
+		{"registers", exec, registers, 400, 0, 300},
+	}
+}
+
+// TestRequestMemory sends each costly request to a follower of three nodes that have 512 MiB and 200 MB of keys. It checks
+// the growth of each node's memory, and then the memory of a replay.
+func TestRequestMemory(t *testing.T) {
+	if !*fillMemory {
+		t.Skip("needs -fill-memory")
+	}
+	const limit = 512
+	for _, request := range costlyRequests() {
+		t.Run(request.name, func(t *testing.T) {
+			c := newProcesses(t, 3)
+			for _, p := range c.nodes {
+				p.environ = append(p.environ, fmt.Sprint("GOMEMLIMIT=", limit, "MiB"), "SQLITE_ENABLED=1", "REQUEST_TIMEOUT_SECS=300")
+			}
+			c.start()
+			leader, followers := c.Roles()
+			leader.putLarge("k", 190)
+			if _, err := leader.Do(requestContext(t), http.MethodPost, "/v1/sql/exec", map[string]string{"sql": "CREATE TABLE t(a)"}, nil); err != nil {
+				t.Fatal(err)
+			}
+			before := make([]int64, len(c.nodes))
+			for i, p := range c.nodes {
+				p.awaitRows(0)
+				before[i] = p.resetPeak()
+			}
+			request.send(followers[0])
+			for i, p := range c.nodes {
+				p.awaitRows(request.rows)
+				grown := procCounter(p.cmd.Process.Pid, "status", "VmHWM")>>10 - before[i]
+				if t.Logf("node %d has grown by %d MiB", i+1, grown); grown >= request.growth {
+					t.Errorf("that is not below %d MiB", request.growth)
+				}
+			}
+			followers[1].Kill()
+			followers[1].Start()
+			followers[1].awaitRows(request.rows)
+			followers[1].checkPeak(limit)
+		})
+	}
+}
+
+func (r *costlyRequest) send(p *Process) {
+	ctx, cancel := context.WithTimeout(p.t.Context(), 5*time.Minute)
+	defer cancel()
+	status := http.StatusOK
+	_, err := p.Do(ctx, http.MethodPost, r.path, r.body(), nil)
+	if f, ok := errors.AsType[*Failure](err); ok {
+		status = f.Status
+	} else if err != nil {
+		p.t.Fatal(err)
+	}
+	if status != r.status {
+		p.t.Fatalf("got %v, want the status %d", err, r.status)
+	}
+}
+
+// resetPeak makes the present memory of the process its peak, and returns it in MiB.
+func (p *Process) resetPeak() int64 {
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.cmd.Process.Pid), []byte("5"), 0); err != nil {
+		p.t.Fatal(err)
+	}
+	return procCounter(p.cmd.Process.Pid, "status", "VmHWM") >> 10
+}
+
+// awaitRows waits until the node has caught up, and checks the number of rows in the table t.
+func (p *Process) awaitRows(want int) {
+	p.t.Helper()
+	var result struct{ Rows []struct{ N int } }
+	p.await("the rows", func() error {
+		query := map[string]string{"sql": "SELECT count(*) AS n FROM t"}
+		_, err := p.Do(requestContext(p.t), http.MethodPost, "/v1/sql/query?consistency=linearizable", query, &result)
+		return err
+	})
+	if got := result.Rows[0].N; got != want {
+		p.t.Errorf("the table has %d rows, not %d", got, want)
+	}
+}
