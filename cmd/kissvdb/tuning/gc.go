@@ -18,12 +18,13 @@ import (
 // store would need twice its size in memory.
 const (
 	// Between collections, a small heap may grow to twice its live size plus garbageHeadroom, up to about
-	// smallHeap. The live size counts only up to scanFactor times the memory that the collector has to scan.
+	// smallHeap.
 	smallHeap       = 256 << 20
 	garbageHeadroom = 48 << 20
-	scanFactor      = 8
+	// No heap may grow by more than garbageHeadroom plus scanFactor times the memory that the collector has to scan.
+	scanFactor = 8
 	// largeHeapPercent is the GOGC value at the boundary between small and large heaps. A heap above
-	// smallHeap gets at most this value, and a smaller heap gets at least this value.
+	// smallHeap gets at most this value, and a smaller heap gets at least this value unless it has little to scan.
 	largeHeapPercent = 50
 	maxPercent       = 1200 // the highest GOGC for any heap
 	gcTunePeriod     = 2 * time.Second
@@ -152,9 +153,13 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 // with little to scan, such as a heap full of vectors or of the copies of a large request, is cheap to collect and gets a
 // lower value.
 func gcPercent(live, scanned uint64) int {
+	live = max(live, 1)
+	headroom := live * largeHeapPercent / 100
 	if live >= smallHeap {
-		return int(min(max(scanned, smallHeap)*100/live, largeHeapPercent))
+		headroom = min(headroom, max(scanned, smallHeap))
+	} else {
+		headroom = max(headroom, min(live+garbageHeadroom, smallHeap-live))
 	}
-	headroom := min(min(live, scanFactor*scanned)+garbageHeadroom, smallHeap-live)
-	return int(min(max(headroom*100/max(live, 1), largeHeapPercent), maxPercent))
+	headroom = min(headroom, garbageHeadroom+scanFactor*scanned)
+	return int(min(max(headroom*100/live, 1), maxPercent))
 }
