@@ -62,7 +62,7 @@ func (r *Raft) Relay(ctx context.Context, id string, last session.Position) bool
 	}
 	var resp raft.AppendEntriesResponse
 	send := func() error {
-		return r.transport.NetworkTransport.AppendEntries(raft.ServerID(id), r.addressOf(id), req, &resp)
+		return r.transport.sendEntries(raft.ServerID(id), r.addressOf(id), req, &resp)
 	}
 	err := r.core.await(ctx, func() error { return pastDeadConnections(send) })
 	return err == nil && resp.Success

@@ -70,7 +70,7 @@ func (t *transport) sendWindow(
 	sent, bytes := fitting(message.Entries, window.Bytes())
 	message.Entries = message.Entries[:sent]
 	began := time.Now()
-	if err := t.NetworkTransport.AppendEntries(id, target, &message, resp); err != nil {
+	if err := t.sendEntries(id, target, &message, resp); err != nil {
 		window.Reset()
 		return 0, err
 	}

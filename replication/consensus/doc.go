@@ -16,6 +16,7 @@
 //	sendahead.go   sending an entry while the leader is still writing it
 //	followers.go   the replication progress of each follower
 //	catchup.go     the size of the messages to a member that is behind
+//	pieces.go      sending a large entry in pieces
 //	progress.go    reporting snapshot transfers, overdue entries and round-trip times
 //	errors.go      which errors mean that nothing was written
 //	logger.go      raft's log lines
@@ -70,4 +71,6 @@
 //     the last entry (raftLog.DeleteRange; TestSnapshotDuringCopyKeepsTheEntries).
 //  18. Raft closes the sink of a received snapshot, queues its restore behind the committed entries, and passes on no
 //     further entry until the restore has ended (supersedingSnapshots; TestSnapshotEndsWaitingEntry).
+//  19. A message with an unknown protocol version is refused with ErrUnsupportedProtocol, and has no effect (pieces.go;
+//     TestPieces).
 package consensus

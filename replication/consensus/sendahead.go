@@ -56,7 +56,7 @@ func (r *Raft) sendAhead(logs []*raft.Log) {
 	for _, member := range r.Roster.Servers() {
 		if m := r.transport.followers.beginAhead(member.ID, args); m != nil {
 			go func() { // This goroutine ends at the latest when the transport is closed.
-				m.err = r.transport.NetworkTransport.AppendEntries(member.ID, member.Address, args, &m.resp)
+				m.err = r.transport.sendEntries(member.ID, member.Address, args, &m.resp)
 				close(m.done)
 			}()
 		}

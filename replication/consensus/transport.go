@@ -115,6 +115,14 @@ func (t *transport) receive(rpc raft.RPC) {
 		return
 	}
 	switch req := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		if hasPieces(req) && len(req.Entries) == 0 {
+			rpc.Respond(&raft.AppendEntriesResponse{}, nil) // The leader asks whether this node joins pieces.
+			return
+		}
+		if hasPieces(req) {
+			joinEntries(req)
+		}
 	case *raft.TimeoutNowRequest:
 		t.endCandidacy()
 	case *raft.InstallSnapshotRequest:

@@ -18,6 +18,15 @@ import (
 // messages that the second transport receives.
 func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 	t.Helper()
+	from, to = unfilteredPair(t, confirmed)
+	go from.filterIncoming()
+	go to.filterIncoming()
+	return from, to
+}
+
+// unfilteredPair is like transportPair, but the messages stay in the consumers of raft's own transports.
+func unfilteredPair(t *testing.T, confirmed bool) (from, to *transport) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	open := func(id string) *transport {
@@ -51,9 +60,9 @@ func transportPair(t *testing.T, confirmed bool) (from, to *transport) {
 			expect:         func(*raft.InstallSnapshotRequest) {},
 			noteBacklog:    func(*raft.AppendEntriesRequest) {},
 			endCandidacy:   func() {},
+			reinstate:      func() {},
 			limitCommit:    func(*raft.AppendEntriesRequest) {},
 		}
-		go tr.filterIncoming()
 		t.Cleanup(func() { _, _ = inner.Close(), p.Close() })
 		return tr
 	}
