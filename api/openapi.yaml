@@ -2413,7 +2413,7 @@ paths:
         | depth of an expression | 1,000 |
         | terms of a compound `SELECT` | 500 |
         | rows that a request returns, with 16 bytes for each value besides its text or blob | 8 MiB |
-        | names of the returned columns, or of the changed tables | 60 MiB |
+        | names of the returned columns, or of the changed tables | 8 MiB |
         | statements in a script | 1,048,576 |
         | statements and parameters of a request, with a copy of a named value for each statement | 20 to 32 MiB, depending on the node's memory |
         | concurrent NDJSON queries per node that exceed the usual row limit | 16 |

@@ -296,3 +296,10 @@ const (
 	// their number.
 	FormatLargeResults = 15
 )
+
+// Format 15 also limits the memory that SQL takes on each node.
+const (
+	// FormatSQLMemory is the format from which the names in a result or an event have a lower limit, sorters use
+	// temporary files sooner, and a node measures a request within the memory that it has free.
+	FormatSQLMemory = 15
+)

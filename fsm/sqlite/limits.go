@@ -30,9 +30,6 @@ const (
 	// is necessary whenever SQLite rolls back the whole transaction. Beyond this limit, the entry's
 	// remaining records are refused if they are older than record.FormatScheduled.
 	maxRepeated = maxSteps / 5
-	// maxNameBytes limits the total size of the column names that a record returns, and of the table names
-	// in an event. It is below the event log's maximum record size.
-	maxNameBytes = 60 << 20
 	// maxGrowth is the number of bytes by which the tables may grow in one entry. The documentation promises
 	// users only half as much.
 	maxGrowth = 1 << 30
@@ -51,7 +48,6 @@ type budget struct {
 	checks      int // how many more times Err can be called before it interrupts the statement
 	steps       int
 	result      resultBudget
-	names       int          // the remaining bytes for column names
 	checkGrowth func() error // returns an error if a write has grown the tables too much
 	growthErr   error        // the error of checkGrowth
 
@@ -72,7 +68,7 @@ type budget struct {
 func newBudget() *budget {
 	return &budget{
 		Context: context.Background(),
-		checks:  maxSteps/progressSteps + 1, steps: maxSteps, names: maxNameBytes,
+		checks:  maxSteps/progressSteps + 1, steps: maxSteps,
 		result: resultBudget{limit: smallResult()},
 	}
 }
@@ -152,21 +148,11 @@ func (b *budget) spend(steps int) error {
 	return nil
 }
 
-// addNames charges the budget for column names of the given total size.
-func (b *budget) addNames(bytes int) error {
-	if b.names -= bytes; b.names < 0 {
-		return errNames
-	}
-	return nil
-}
-
 var (
 	errFull = refuseAs(sqlite3.FULL,
 		"the temporary tables have more than 512 MiB, a table is out of row numbers, "+
 			"or a full-text index has 2000 segments: "+
 			"see its options automerge and crisismerge")
-	errNames = refuseAs(sqlite3.TOOBIG, "the names of the tables or columns have more than %d MiB",
-		maxNameBytes>>20)
 	errSteps = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: more than %d million steps",
 		maxSteps/1_000_000)
 	errGrowth     = refuseAs(sqlite3.FULL, "the tables grow by more than 512 MiB at once, or one is out of row numbers")

@@ -173,7 +173,7 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	for i, x := range op.x.All {
 		res, err := w.statement(&op, i, &x, left)
 		if err == nil {
-			err = left.addNames(all.add(res))
+			err = left.result.addNames(all.add(res), op.rules)
 		}
 		if err != nil {
 			return all, w.endRecord(op, &statementError{statement: i, exec: op.x, err: err})
@@ -190,8 +190,10 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 // these checks, a problem would surface only when the whole entry commits, which is too late to refuse the
 // record.
 func (w *writer) settle(op operation, changes *record.SQLChanges) error {
-	if changes != nil && lengthOfAll(changes.Tables) > maxNameBytes {
-		return errNames
+	if changes != nil {
+		if f := checkNames(lengthOfAll(changes.Tables), op.rules); f != nil {
+			return f
+		}
 	}
 	if err := w.prepareCommit(); err != nil || op.open {
 		return err
@@ -255,6 +257,7 @@ func (w *writer) setRules(op operation) error {
 			return err
 		}
 	}
+	w.c.host.SetSorterMemory(sorterMemory(op.rules))
 	w.c.host.KeepsHistory = !op.rules.freshStatements
 	if w.rules.capturesRows {
 		w.log.begin(op)

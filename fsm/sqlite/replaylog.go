@@ -69,7 +69,7 @@ func prepareDatabase(c *conn, shrinking bool) error {
 	// is intact, but may lack the latest entries.
 	for _, sql := range []string{
 		"PRAGMA journal_mode=WAL", "PRAGMA synchronous=NORMAL", "PRAGMA wal_autocheckpoint=0",
-		"PRAGMA cache_size=-65536", sqlReplayTable,
+		fmt.Sprintf("PRAGMA cache_size=%d", -writerCache>>10), sqlReplayTable,
 	} {
 		if err := c.db.Exec(sql); err != nil {
 			return fmt.Errorf("%s: %w", sql, err)

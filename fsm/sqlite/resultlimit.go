@@ -4,6 +4,8 @@ import (
 	"math"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // These constants limit the rows that are collected in memory. The limits of writes determine what a record returns on
@@ -13,6 +15,10 @@ const (
 	maxRowBytes      = 4 << 20
 	maxReturnedBytes = 8 << 20
 	maxLargeBytes    = 64 << 20
+	// maxNameBytes limits the total size of the column names that a request returns, and of the table names in an event.
+	// maxOldNameBytes is that limit before record.FormatSQLMemory. It is below the event log's maximum record size.
+	maxNameBytes    = 8 << 20
+	maxOldNameBytes = 60 << 20
 )
 
 // resultLimit limits the rows of a query, or of all statements of a request.
@@ -21,6 +27,8 @@ type resultLimit struct {
 	// perValue is what each value counts in addition to the content of a text or a blob. It bounds the number of
 	// values, each of which takes 48 bytes of memory.
 	perValue int
+	// statementNames limits the column names of one statement. Zero means no limit.
+	statementNames int
 }
 
 // smallResult returns the limit of a query, and of a write before record.FormatLargeResults.
@@ -37,13 +45,14 @@ func resultOfWrite(rules rules) resultLimit {
 	if !rules.largeResults {
 		return smallResult()
 	}
-	return resultLimit{rows: math.MaxInt, bytes: maxReturnedBytes, perValue: 16}
+	return resultLimit{rows: math.MaxInt, bytes: maxReturnedBytes, perValue: 16, statementNames: maxNameBytes}
 }
 
 // resultBudget counts the rows that have been returned under a limit.
 type resultBudget struct {
 	limit       resultLimit
 	rows, bytes int
+	names       int // the size of the column names that the request returns
 }
 
 // addRow counts a row with the given number of values, whose texts and blobs have the given total size.
@@ -62,4 +71,41 @@ func (b *resultBudget) excess() error {
 		return refuseAs(sqlite3.TOOBIG, "more than %d MiB are returned", b.limit.bytes>>20)
 	}
 	return nil
+}
+
+// checkNames returns an error if names of the given total size are too long for a result or an event.
+func checkNames(bytes int, rules rules) *fault.Error {
+	limit := maxNameBytes
+	if !rules.savesMemory {
+		limit = maxOldNameBytes
+	}
+	if bytes > limit {
+		return errNames(limit)
+	}
+	return nil
+}
+
+func errNames(limit int) *fault.Error {
+	return refuseAs(sqlite3.TOOBIG, "the names of the tables or columns have more than %d MiB", limit>>20)
+}
+
+// addNames counts column names of the given total size.
+func (b *resultBudget) addNames(bytes int, rules rules) error {
+	b.names += bytes
+	if f := checkNames(b.names, rules); f != nil {
+		return f
+	}
+	return nil
+}
+
+// columnNames returns the names of the columns of s. It stops copying them once they exceed the limit.
+func (b *resultBudget) columnNames(s *statement) (names []string, err error) {
+	bytes, limit := 0, b.limit.statementNames
+	for i := range s.ColumnCount() {
+		names = append(names, s.ColumnName(i))
+		if bytes += len(names[i]); limit > 0 && bytes > limit {
+			return nil, errNames(limit)
+		}
+	}
+	return names, nil
 }

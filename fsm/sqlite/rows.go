@@ -62,8 +62,8 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 		left.checks++
 		return res, s.Exec()
 	}
-	for i := range n {
-		res.Columns = append(res.Columns, s.ColumnName(i))
+	if res.Columns, err = left.result.columnNames(s); err != nil {
+		return res, err
 	}
 	for left.checks++; s.Step(); left.checks++ {
 		row := make([]record.SQLValue, n)

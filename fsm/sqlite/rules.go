@@ -42,6 +42,7 @@ type rules struct {
 	undoesStatistics   bool // Undoing an ANALYZE also unloads its statistics.
 	usesSecret         bool // Random numbers derive from a secret.
 	largeResults       bool // Only the size of the returned rows is limited.
+	savesMemory        bool // Names, sorters and measured records take little memory.
 	current            bool // No newer format changes the behavior of records.
 }
 
@@ -84,6 +85,7 @@ func rulesOf(format uint64) rules {
 		undoesStatistics:   format >= record.FormatUndoneStatistics,
 		usesSecret:         format >= record.FormatSecrets,
 		largeResults:       format >= record.FormatLargeResults,
+		savesMemory:        format >= record.FormatSQLMemory,
 		current:            format >= record.FormatVersioned,
 	}
 }

@@ -130,8 +130,8 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	s.effect.total.Statements += all.total.Statements
 	s.effect.total.RowsAffected += all.total.RowsAffected
 	s.effect.changes.Add(all.changes)
-	if lengthOfAll(s.effect.changes.Tables) > maxNameBytes {
-		res.Fault, s.ended = errNames, true
+	if f := checkNames(lengthOfAll(s.effect.changes.Tables), step.rules()); f != nil {
+		res.Fault, s.ended = f, true
 	}
 	return res, nil, nil
 }
@@ -163,7 +163,9 @@ func (s *session) query(ctx context.Context, pool *Queries, q *Query, fail func(
 	c.setCounters(s.counters)
 	c.authorizer.querying, c.scratch.disk = true, s.w.usage
 	r := Reader{readers: pool, c: c, borrowed: true}
+	restoreMemory := s.w.limitMemory()
 	res, err := r.queryAt(ctx, q)
+	restoreMemory()
 	c.authorizer.querying, c.scratch.disk, c.scratch.refused = false, nil, nil
 	// Only this node runs the query, so it must not affect the transaction. If an error, such as a full
 	// disk, has ended the transaction, rebuild it on a new connection.

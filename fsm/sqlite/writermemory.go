@@ -4,7 +4,7 @@ import "github.com/kissvdb/kissvdb/internal/resources"
 
 // A statement of a few kilobytes can make the engine allocate a gigabyte. While a record is measured (see approval.go), it
 // may therefore use only the memory that this node has free. A record that has been approved, or that is older than
-// record.FormatScheduled, must run on every node, so it gets the same memory everywhere.
+// record.FormatSQLMemory, gets the same memory on every node.
 
 const (
 	// writerMemory is the engine's memory limit for the writing connection. Earlier statements
@@ -15,18 +15,29 @@ const (
 	// for fragmentation.
 	writerSpace = 2 * writerMemory
 	// minMeasuredMemory is the memory that a measured record gets on any node, besides the schema. It suffices for the
-	// page cache and the sorter of a CREATE INDEX.
+	// page cache and five sorters.
 	minMeasuredMemory = 192 << 20
+	// writerCache is the size of the writing connection's page cache.
+	writerCache = 64 << 20
 )
 
-// measuredMemory returns the memory that a measured record may use at present, besides the schema. It leaves a quarter of
-// the free memory to the other requests.
+// sorterMemory returns the size at which a sorter of the writing connection continues in a temporary file. A statement
+// has a sorter for each GROUP BY, ORDER BY and window.
+func sorterMemory(rules rules) int32 {
+	if !rules.savesMemory {
+		return writerCache
+	}
+	return writerCache / 4
+}
+
+// measuredMemory returns the memory that a measured record may use at present, besides the schema. It leaves half of the
+// free memory to the other requests.
 func measuredMemory() int64 {
-	return min(max(resources.FreeHeap()/4*3, minMeasuredMemory), writerSpace)
+	return min(max(resources.FreeHeap()/2, minMeasuredMemory), writerSpace)
 }
 
 // isMeasured reports whether op runs with the memory that this node has free.
-func (op *operation) isMeasured() bool { return op.rules.scheduled && !op.approved }
+func (op *operation) isMeasured() bool { return op.rules.savesMemory && !op.approved }
 
 // limitMemory applies the memory limit for measured records until restore is called.
 func (w *writer) limitMemory() (restore func()) {
