@@ -135,7 +135,7 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 			collected = host.NextCollection()
 			metrics.Read(heap)
 		case <-tick.C:
-			metrics.Read(heap)
+			metrics.Read(heap[:2]) // Between collections, the scannable size would include garbage.
 			switch busy, release := process.observe(live.Uint64(), allocated.Uint64(), runtime.NumGoroutine()); {
 			case busy:
 				prepared.Collapse()
