@@ -284,19 +284,14 @@ func (b *bodyReader) reserveCopies(r *http.Request, size int) error {
 // reserve waits until the request may hold n bytes, for a body of at least the given size. See budget.Transfer.Hold
 // for expected.
 func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
-	if size > largeBody && !b.large && b.w.meter != nil {
-		b.w.transfer.Yield()
-		if err := b.awaitSlot(r, b.w.meter, access.LargeBodies); err != nil {
-			return err
-		}
-		b.large = true
-		b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
+	if err := b.awaitLargeTurn(r, size); err != nil {
+		return err
 	}
 	if b.w.transfer.TryHold(int64(n), int64(expected)) {
 		return nil
 	}
 	b.waited = true
-	b.w.transfer.Urgent = b.w.transfer.Urgent || continuesTransaction(r, b.buf)
+	b.w.transfer.Urgent = continuesTransaction(r, b.buf)
 	release, err := b.holdUnread(r)
 	if err != nil {
 		return err
@@ -306,6 +301,20 @@ func (b *bodyReader) reserve(r *http.Request, size, n, expected int) error {
 	if err := b.awaitMemory(r.Context(), int64(n), int64(expected)); err != nil {
 		return err
 	}
+	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
+	return nil
+}
+
+// awaitLargeTurn waits until a rate-limited token may send a body of the given size.
+func (b *bodyReader) awaitLargeTurn(r *http.Request, size int) error {
+	if size <= largeBody || b.large || b.w.meter == nil {
+		return nil
+	}
+	b.w.transfer.Yield()
+	if err := b.awaitSlot(r, b.w.meter, access.LargeBodies); err != nil {
+		return err
+	}
+	b.large = true
 	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
 	return nil
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -14,29 +15,28 @@ import (
 const (
 	// minParsedQuota is the memory that the parsed parts of a request may take on any node.
 	minParsedQuota = 64 << 20
-	// On a small node, a request may take 1/loggedShare of the memory budget in the log. Each node needs about ten times as
-	// much memory to replicate and apply it.
-	loggedShare = 3
+	// A request may take 1/loggedShare of the free memory in the log, because each node holds several copies of it.
+	loggedShare = 12
 )
 
 // quota counts the memory that the parts of a request take once they are decoded.
 type quota struct {
+	budget *budget.Budget
 	// expand obtains the memory for a body of the given size.
 	expand func(size int) error
 	// logged is the size of the statements, parameters and vectors. Like a body, they are copied on their way to the log.
-	logged, maxLogged int
+	// They may take minLogged bytes however little memory is free.
+	logged, minLogged int
 	// parsed is the overhead of the filters, updates, search texts and libSQL steps, which exist only once.
-	parsed, maxParsed int
+	parsed int
 }
 
 func (r *request) newQuota() *quota {
-	memory, maxBody := int(r.body.w.budget.Size()), r.body.limits.maxBytes
-	return &quota{
-		expand:    r.expand,
-		maxLogged: max(withTolerance(maxBody), min(memory/loggedShare, node.MaxWriteBytes)),
-		maxParsed: max(minParsedQuota, memory),
-	}
+	return &quota{budget: r.body.w.budget, expand: r.expand, minLogged: withTolerance(r.body.limits.maxBytes)}
 }
+
+// mostLogged returns the size above which takeLogged fails on every node.
+func (q *quota) mostLogged() int { return max(q.minLogged, node.MaxWriteBytes) }
 
 // withTolerance returns the size up to which the encoded form of an ordinary body of the given size can grow.
 func withTolerance(size int) int { return size + size/4 }
@@ -47,20 +47,25 @@ func (q *quota) size() int { return q.logged + q.parsed/bodyCopies }
 // takeLogged counts a part that takes n bytes in the log. If that can be many times the size of the body, the part must
 // be counted before it is built.
 func (q *quota) takeLogged(n int) error {
-	if q.logged += n; q.logged > q.maxLogged {
-		return fault.New(fault.PayloadTooLarge,
-			"the request has more than %d bytes once its vectors and each statement's params are encoded, which is the "+
-				"limit for this node's memory and MAX_BODY_BYTES: split it into several requests", q.maxLogged)
+	if q.logged += n; q.logged > q.minLogged {
+		limit := max(q.minLogged, int(min(q.budget.FreeMemory()/loggedShare, node.MaxWriteBytes)))
+		if q.logged > limit {
+			return fault.New(fault.PayloadTooLarge,
+				"the request has more than %d bytes once its statements, each statement's params and its vectors are encoded, "+
+					"which is the limit for this node's free memory and MAX_BODY_BYTES: split it into several requests", limit)
+		}
 	}
 	return q.expand(q.size())
 }
 
 // takeParsed counts parsed parts that take n bytes.
 func (q *quota) takeParsed(n int) error {
-	if q.parsed += n; q.parsed > q.maxParsed {
-		return fault.New(fault.PayloadTooLarge,
-			"the filters, search texts or steps of the request take more than %d MiB once they are parsed, "+
-				"which is the limit for this node's memory: split it into several requests", q.maxParsed>>20)
+	if q.parsed += n; q.parsed > minParsedQuota {
+		if limit := max(minParsedQuota, int(q.budget.Size())); q.parsed > limit {
+			return fault.New(fault.PayloadTooLarge,
+				"the filters, search texts or steps of the request take more than %d MiB once they are parsed, "+
+					"which is the limit for this node's memory: split it into several requests", limit>>20)
+		}
 	}
 	return q.expand(q.size())
 }
@@ -89,27 +94,44 @@ func (r *request) expand(size int) error {
 	if size <= withTolerance(held) {
 		return nil
 	}
-	if writesSQL := r.body.writesSQL; writesSQL != nil && r.body.w.bodyBytes == 0 && writesSQL(r.body.buf) {
-		r.body.w.transfer.SetKind(budget.SQLWrites)
+	w := r.body.w
+	if writesSQL := r.body.writesSQL; writesSQL != nil && w.bodyBytes == 0 && writesSQL(r.body.buf) {
+		w.transfer.SetKind(budget.SQLWrites)
 	}
-	return r.body.reserveCopies(r.Request, size)
+	// The holder of the write lock must not wait for the requests that wait for it. No other request may pass the
+	// queue, because a short body could then take any amount of memory.
+	w.transfer.Urgent = r.transaction != nil && r.transaction.HoldsLock()
+	if !w.transfer.Urgent {
+		if err := r.body.awaitLargeTurn(r.Request, size); err != nil {
+			return err
+		}
+		w.setReadDeadline(time.Time{})
+	}
+	n := int64(size * bodyCopies)
+	if !w.transfer.TryHold(n, 0) {
+		if err := r.body.awaitMemory(r.Context(), n, 0); err != nil {
+			return err
+		}
+	}
+	w.bodyBytes = n
+	return nil
 }
 
 // keptMemory limits what streams keep of their requests. A stream can last for days, so it must not hold memory of the
 // budget, for which other requests wait.
 type keptMemory struct{ bytes atomic.Int64 }
 
-// keep accounts for size bytes until release is called. All large requests together may keep half as much as the budget
-// has. what names the things that are kept.
-func (k *keptMemory) keep(w *response, size int64, what string) (release func(), err error) {
+// keep accounts for size bytes until release is called. All large requests together may keep limit bytes. what names
+// the things that are kept.
+func (k *keptMemory) keep(size, limit int64, what string) (release func(), err error) {
 	if size <= smallTransfer {
 		return func() {}, nil
 	}
 	release = func() { k.bytes.Add(-size) }
-	if k.bytes.Add(size) > max(w.budget.Size()/2, size) {
+	if k.bytes.Add(size) > max(limit, size) {
 		release()
 		return nil, fault.New(fault.Overloaded,
-			"this node has no memory for another live query or stream with %d KiB of %s: "+
+			"this node has no memory for another connection with %d KiB of %s: "+
 				"try again later, or ask another node", size>>10, what)
 	}
 	return release, nil

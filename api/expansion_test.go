@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
@@ -27,10 +29,11 @@ func TestExpansionWaitsForMemory(t *testing.T) {
 		steps = append(steps, fmt.Sprintf(`{"condition":{"type":"ok","step":%d},"stmt":{"sql_id":1}}`, i))
 	}
 	for name, c := range map[string]struct{ path, body string }{
-		"statement":   {"/v1/sql/exec", `{` + sparse + `}`},
-		"script":      {"/v1/sql/exec", `{"script":true,` + sparse + `}`},
-		"query":       {queryPath, `{"sql":"SELECT ?32766","params":{"32766":1}}`},
-		"transaction": {"/v1/tx", `{"operations":[{"op":"sql.exec",` + sparse + `}]}`},
+		"statement":                  {"/v1/sql/exec", `{` + sparse + `}`},
+		"script":                     {"/v1/sql/exec", `{"script":true,` + sparse + `}`},
+		"lookalike of a transaction": {"/v1/sql/exec", `{"sql":"INSERT INTO t VALUES(?32766)","params":{"transaction":1,"32766":1}}`},
+		"query":                      {queryPath, `{"sql":"SELECT ?32766","params":{"32766":1}}`},
+		"transaction":                {"/v1/tx", `{"operations":[{"op":"sql.exec",` + sparse + `}]}`},
 		"stored text": {
 			"/v2/pipeline", `{"requests":[` + stored + `,{"type":"batch","batch":{"steps":[` + strings.Join(steps, ",") + `]}}]}`,
 		},
@@ -58,12 +61,38 @@ func TestExpansionWaitsForMemory(t *testing.T) {
 	}
 }
 
+// TestLockHolderExpandsAtOnce checks that the holder of the write lock waits neither for the memory nor for the turn of
+// its token, which a write behind it holds.
+func TestLockHolderExpandsAtOnce(t *testing.T) {
+	f := newFixtureOn(t, openSQLNode(t), func(cfg *Config) { cfg.APIKey, cfg.MaxBodyBytes = signingKey, 4<<20 })
+	f.do("POST", "/v1/sql/exec", `{"sql":"CREATE TABLE orders(item)"}`, headers{"X-API-Key": signingKey}).has(t, 200, "")
+	limited := customer(t, 7, func(c *access.Claims) {
+		c.SQL, c.Write, c.Rate = access.SQLClaim{}, []string{"sql"}, access.Rate{Requests: 1000}
+	})
+	var begun struct{ Transaction string }
+	if err := json.Unmarshal([]byte(f.do("POST", "/v1/sql/begin", `{"timeout_ms":60000}`, limited).body), &begun); err != nil {
+		t.Fatal(err)
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		large := `{"sql":"DELETE FROM orders WHERE item = ?","params":["` + strings.Repeat("x", 2*largeBody-100) + `"]}`
+		f.do("POST", "/v1/sql/exec", large, limited).has(t, 200, "")
+	})
+	testenv.Until(t, func() bool { return f.node.SQL.Transactions().Waiting == 1 })
+	f.occupyBudget()
+	member := `{"transaction":"` + begun.Transaction + `"`
+	script := `,"script":true,"params":{"32766":1},"sql":"` + strings.Repeat("SELECT ?32766;", 40) + `"}`
+	f.do("POST", "/v1/sql/exec", member+script, limited).has(t, 200, `"statements":40`)
+	f.do("POST", "/v1/sql/commit", member+"}", limited).has(t, 200, "")
+	wg.Wait()
+}
+
 // TestExpansionIsRefused checks that a request which cannot fit is refused with a clear error, and writes nothing.
 func TestExpansionIsRefused(t *testing.T) {
 	f := newSQLTxFixture(t, func(cfg *Config) { cfg.BodyMemory, cfg.MaxBodyBytes = 8<<20, 4<<20 })
 	f.post("/v1/vector/c", `{"dim":4096,"metric":"dot"}`).has(t, 200, "")
 	const (
-		tooLong = "once its vectors and each statement's params are encoded"
+		tooLong = "and its vectors are encoded"
 		tooDeep = "once they are parsed"
 	)
 	texts := `{"$or":[` + repeatJoined(`{"a":{"$text":"`+strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyz", ""), " ")+`"}}`, 200) + `]}`
@@ -102,7 +131,7 @@ func TestExpansionIsRefused(t *testing.T) {
 
 // TestStreamsKeepFewLargeFilters checks that the parsed filters of streams have a limit, and return their memory.
 func TestStreamsKeepFewLargeFilters(t *testing.T) {
-	f := newFixtureOn(t, openSQLNode(t), func(cfg *Config) { cfg.BodyMemory = 256 << 10 })
+	f := newFixtureOn(t, openSQLNode(t), func(cfg *Config) { cfg.BodyMemory = 64 << 10 })
 	request := "GET /v1/stream?collection=c&filter=" + url.QueryEscape(deepFilter) + " HTTP/1.1\r\nHost: h\r\n\r\n"
 	open := func() (status int, conn net.Conn) {
 		conn = f.stall(request)

@@ -9,6 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/hrana"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // isHrana reports whether a path belongs to libSQL's protocol.
@@ -51,11 +52,14 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 	client := hrana.Client{
 		DB: h.db, Log: w.log,
 		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
-		Trusted:    r.write.SQLLimits.Trusted,
-		Executed:   func(tx string, x *record.SQLExec, err error) { auditSQL(w, r, err, tx, x) },
-		CountSteps: r.newQuota().takeParsed,
-		Expand: func(size int, inTx bool) error {
-			w.transfer.Urgent = w.transfer.Urgent || inTx // The holders of the memory may be waiting for the write lock.
+		Trusted:  r.write.SQLLimits.Trusted,
+		Executed: func(tx string, x *record.SQLExec, err error) { auditSQL(w, r, err, tx, x) },
+		CountSteps: func(bytes int, tx *node.SQLTransaction) error {
+			r.transaction = tx
+			return r.newQuota().takeParsed(bytes)
+		},
+		Expand: func(size int, tx *node.SQLTransaction) error {
+			r.transaction = tx
 			return r.expand(size)
 		},
 		Reserve: func(size int64, repeatable bool) error {

@@ -5,7 +5,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -90,7 +92,7 @@ func TestBodiesDoNotMultiply(t *testing.T) {
 
 // testQuota returns a quota that never waits for memory.
 func testQuota() *quota {
-	return &quota{expand: func(int) error { return nil }, maxLogged: node.MaxWriteBytes, maxParsed: minParsedQuota}
+	return &quota{budget: budget.New(1, time.Second), expand: func(int) error { return nil }, minLogged: node.MaxWriteBytes}
 }
 
 func TestStatementsShareQuota(t *testing.T) {
@@ -105,7 +107,7 @@ func TestStatementsShareQuota(t *testing.T) {
 		}
 		for limit, fits := range map[int]bool{2000: false, 2050: true} {
 			q := testQuota()
-			q.maxLogged = limit
+			q.minLogged = limit
 			if _, err := body.exec(sqlGrant{quota: q}); (err == nil) != fits {
 				t.Errorf("%s with a limit of %d: %v", text, limit, err)
 			}

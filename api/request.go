@@ -37,6 +37,8 @@ type request struct {
 	conditional bool
 	// write holds the options of a write, such as the Idempotency-Key and the token's rules.
 	write node.Write
+	// transaction is the open SQL transaction on whose behalf the request may wait for memory, or nil.
+	transaction *node.SQLTransaction
 
 	names   nameChecker
 	body    bodyReader

@@ -30,6 +30,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
+	h.noteTransaction(r, body.transactionMember)
 	statement, err := body.statement(r.sqlGrant())
 	if err != nil {
 		return err
@@ -150,7 +151,7 @@ func (h *sqlHandlers) sendRows(w *response, r *request, offset uint64, res *reco
 }
 
 func (h *sqlHandlers) exec(w *response, r *request) error {
-	x, err := readExec(r)
+	x, err := h.readExec(r)
 	if err != nil {
 		return err
 	}
@@ -205,7 +206,7 @@ func (h *sqlHandlers) run(w *response, r *request, x *exec) (res record.Result, 
 
 // readExec reads the body of an exec request. With the content type application/sql, the whole body is an
 // SQL script.
-func readExec(r *request) (exec, error) {
+func (h *sqlHandlers) readExec(r *request) (exec, error) {
 	if media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && media == "application/sql" {
 		text, err := r.body.read(r.Request)
 		if err != nil {
@@ -218,6 +219,7 @@ func readExec(r *request) (exec, error) {
 	if err := r.decodeJSON(&body); err != nil {
 		return exec{}, err
 	}
+	h.noteTransaction(r, body.transactionMember)
 	x, err := body.exec(r.sqlGrant())
 	if err != nil || x.IsScript() {
 		return x, err

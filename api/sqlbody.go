@@ -176,7 +176,7 @@ func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (*record.SQLEx
 		}
 		script.Values = named.Get
 	}
-	size, err := script.Size(g.quota.maxLogged)
+	size, err := script.Size(g.quota.mostLogged())
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ type liveHandler struct {
 	db      *node.SQL
 	streams *streamHandler
 	metrics *metrics.Live
+	kept    keptMemory
 }
 
 func (h *liveHandler) serve(w *response, r *request) error {
@@ -36,7 +37,7 @@ func (h *liveHandler) serve(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	release, err := h.streams.kept.keep(w, footprint(reflect.ValueOf(requested)), "statements and parameters")
+	release, err := h.kept.keep(footprint(reflect.ValueOf(requested)), w.budget.Size()/2, "statements and parameters")
 	if err != nil {
 		return err
 	}

@@ -112,10 +112,17 @@ func (h *sqlHandlers) transaction(w *response, r *request, m transactionMember) 
 	return tx, awaitDrafts(r.deadline(), *tx, id.lastDraft)
 }
 
+// noteTransaction sets r.transaction, if the body names a transaction. It must precede the decoding of the statements.
+func (h *sqlHandlers) noteTransaction(r *request, m transactionMember) {
+	if m.Transaction != nil {
+		r.transaction = h.db.Transaction(parseTransactionID(string(m.Transaction)).plain, r.bearer.principal)
+	}
+}
+
 // redo serves /v1/sql/redo, with which a client resends a statement of its transaction that a node has
 // answered but may not have replicated. The statement is written to the Raft log.
 func (h *sqlHandlers) redo(w *response, r *request) error {
-	x, err := readExec(r)
+	x, err := h.readExec(r)
 	if err != nil {
 		return err
 	}

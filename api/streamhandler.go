@@ -56,9 +56,9 @@ func (h *streamHandler) serve(w *response, r *request) error {
 	if s.filter, err = parseStreamFilter(r, s.live, h.limits); err != nil {
 		return err
 	}
-	// Memory in proportion to the URL belongs to the cost of the connection.
-	excess := s.filter.Content().Overhead() - bodyCopies*len(r.URL.RawQuery)
-	release, err := h.kept.keep(w, int64(excess), "parsed filters")
+	// Any connection can take as much memory as its header.
+	excess := s.filter.Content().Overhead() - maxHeaderBytes
+	release, err := h.kept.keep(int64(excess), 2*w.budget.Size(), "parsed filters")
 	if err != nil {
 		return err
 	}

@@ -98,6 +98,9 @@ func (s *SQL) Transaction(id string, owner []byte) *SQLTransaction {
 // ID returns the id by which clients name the transaction.
 func (t *SQLTransaction) ID() string { return fmt.Sprintf("%016x", t.id) }
 
+// HoldsLock reports whether the transaction holds the write lock, as far as this node has applied the log.
+func (t *SQLTransaction) HoldsLock() bool { return t.id != 0 && t.s.n.sqlQueue.holder() == t.id }
+
 // IsSQLTransactionID reports whether id has the form of SQLTransaction.ID: 16 hexadecimal
 // digits, with the top bit set.
 func IsSQLTransactionID(id string) bool {

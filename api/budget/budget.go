@@ -87,6 +87,14 @@ func (b *Budget) Size() int64 {
 	return min(resources.HeapLimit()/limitShare, maxSize)
 }
 
+// FreeMemory returns the memory of the process that neither data nor running requests use.
+func (b *Budget) FreeMemory() int64 {
+	if b.fixedSize > 0 {
+		return b.fixedSize * limitShare
+	}
+	return resources.FreeHeap()
+}
+
 // capacity returns the memory that a kind may use at present: what the other kinds leave of the budget, but at least
 // its guaranteed part.
 func (b *Budget) capacity(kind Kind) int64 {

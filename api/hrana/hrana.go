@@ -49,11 +49,11 @@ type Client struct {
 	// error.
 	Executed func(tx string, x *record.SQLExec, err error)
 	// CountSteps, if not nil, is called before a request runs, with the memory that its steps and their results will take.
-	// If it fails, the request is refused.
-	CountSteps func(bytes int) error
+	// If it fails, the request is refused. tx is the stream's transaction, which need not be open.
+	CountSteps func(bytes int, tx *node.SQLTransaction) error
 	// Expand, if not nil, waits until the request may take as much memory as a body of the given size. A stored text that
-	// is used many times can need that, and so can a sequence. inTx is true if a transaction is open.
-	Expand func(size int, inTx bool) error
+	// is used many times can need that, and so can a sequence.
+	Expand func(size int, tx *node.SQLTransaction) error
 	// Reserve, if not nil, is called with the approximate size of the response before it is encoded. If the request
 	// is repeatable, because it has not tried to write and no transaction spans other requests, Reserve may fail it.
 	Reserve func(size int64, repeatable bool) error
@@ -72,10 +72,10 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	if err := parse(body, &p); err != nil {
 		return nil, err
 	}
-	if err := c.countSteps(p.steps()); err != nil {
-		return nil, err
-	}
 	s, err := c.resume(p.Baton)
+	if err == nil {
+		err = s.countSteps(p.steps())
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,10 +103,10 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 	if err := parse(body, &r); err != nil {
 		return nil, err
 	}
-	if err := c.countSteps(len(r.Batch.Steps)); err != nil {
-		return nil, err
-	}
 	s, err := c.resume(r.Baton)
+	if err == nil {
+		err = s.countSteps(len(r.Batch.Steps))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -121,11 +121,11 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 // stepBytes is the approximate memory of a decoded step with its result or error. Its JSON can be as short as 20 bytes.
 const stepBytes = 400
 
-func (c Client) countSteps(n int) error {
-	if c.CountSteps == nil {
+func (s *stream) countSteps(n int) error {
+	if s.db.CountSteps == nil {
 		return nil
 	}
-	return c.CountSteps(n * stepBytes)
+	return s.db.CountSteps(n*stepBytes, s.db.transaction(s.Tx.ID))
 }
 
 // expand calls Client.Expand.
@@ -133,7 +133,7 @@ func (s *stream) expand(size int) error {
 	if s.db.Expand == nil {
 		return nil
 	}
-	return s.db.Expand(size, s.Tx.ID != "")
+	return s.db.Expand(size, s.db.transaction(s.Tx.ID))
 }
 
 // responseBuffer reserves the memory for the results that the stream has collected, and returns an empty buffer for
