@@ -26,6 +26,8 @@ const resultBytes = 24
 // finally takes the lock to make the changes visible. Readers wait only for the last step, and never for the
 // disk. If the node crashes between these steps, it rebuilds its state from the snapshot and the log. The
 // events after the snapshot are then removed and written again with the same bytes.
+//
+// The caller must not change entry afterwards, because a large SQL request keeps referring to it.
 func (f *FSM) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	return f.ApplyFirst(math.MaxInt, index, term, entry)
 }

@@ -55,9 +55,20 @@ func parseRequest(body []byte) (*request, error) {
 	return newRequest(parts)
 }
 
-// clone returns a copy of r that shares no memory with the log entry.
+// largeRecord is the size above which a record makes up nearly all of its entry.
+const largeRecord = 4 << 20
+
+// retain returns a part of a log entry in a form that does not keep other records in memory.
+func retain(part []byte) []byte {
+	if len(part) > largeRecord {
+		return part
+	}
+	return bytes.Clone(part)
+}
+
+// clone returns a copy of r that can outlast the log entry.
 func (r *request) clone() *request {
-	c, _ := parseRequest(bytes.Clone(r.Body)) // The body was parsed before, so this cannot fail.
+	c, _ := parseRequest(retain(r.Body)) // The body was parsed before, so this cannot fail.
 	c.waiters, c.deadline = slices.Clone(r.waiters), r.deadline
 	return c
 }

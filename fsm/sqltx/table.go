@@ -232,7 +232,7 @@ func (tb *Table) proceed(
 			return 0, refused, nil
 		}
 	}
-	next, refused := t.next(step.Op, bytes.Clone(step.Data), t.stepFormat(c.Format), c.Time, derive(c, forSalt, t.id))
+	next, refused := t.next(step.Op, retain(step.Data), t.stepFormat(c.Format), c.Time, derive(c, forSalt, t.id))
 	switch {
 	case refused != nil:
 		return 0, refused, nil
