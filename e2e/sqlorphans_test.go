@@ -141,6 +141,52 @@ func TestClaimedRequestsKeepTheirPlace(t *testing.T) {
 	}
 }
 
+// TestSilentMemberKeepsItsPlace checks that the requests of a frozen member stay in the queue while the transaction of
+// another member uses up its timeout, and that they leave when one of the frozen member's own transactions does so.
+func TestSilentMemberKeepsItsPlace(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, Options{
+		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(_ string, h *node.Hooks) { h.MaxSilence, h.StaleAfter = time.Hour, time.Hour },
+	})
+	leader, followers := c.Roles()
+	pausing := followers[0]
+	brief := map[string]any{"timeout_ms": 2000}
+	holder := beginSQL(t, leader.Client, "immediate")
+	leader.attemptSQL(t, "/v1/sql/begin", "", brief)
+	leader.awaitQueue(1)
+	first := pausing.attemptBegin(t, "")
+	leader.awaitQueue(2)
+	second := leader.attemptBegin(t, "")
+	leader.awaitQueue(3)
+	pausing.Pause()
+	holder.want(leader.Client, "commit", "", "200")
+	leader.awaitQueue(1)
+	pausing.Resume()
+	select {
+	case <-first.done:
+	case <-second.done:
+		t.Fatal("a later request has overtaken the request of the member that paused")
+	}
+	first.succeeds(t).want(leader.Client, "commit", "", "200")
+
+	holder = second.succeeds(t)
+	for i := range 10 {
+		pausing.attemptSQL(t, "/v1/sql/begin", "", brief)
+		leader.awaitQueue(i + 1)
+	}
+	last := leader.attemptBegin(t, "")
+	leader.awaitQueue(11)
+	pausing.Pause()
+	holder.want(leader.Client, "commit", "", "200")
+	began := time.Now()
+	last.succeeds(t).want(leader.Client, "commit", "", "200")
+	if waited := time.Since(began); waited > 15*time.Second {
+		t.Errorf("a request has waited for %v behind the transactions of a frozen member", waited)
+	}
+	pausing.Resume()
+}
+
 // TestOlderMemberKeepsItsRequests checks that the leader withdraws nothing while a member may be unable to claim its
 // requests. The request of a frozen member leaves the queue only after the transaction before it has timed out.
 func TestOlderMemberKeepsItsRequests(t *testing.T) {

@@ -32,12 +32,12 @@ func (f *FSM) SQLTransaction(id uint64, owner []byte) sqltx.Handle { return f.sq
 // SQLWaiters returns the registry that delivers the results of queued SQL requests.
 func (f *FSM) SQLWaiters() *sqltx.Waiters { return f.sql.Waiters }
 
-// SQLContenders returns the result of sqltx.Scheduler.Contenders. It waits while an entry is applied, and returns nil if
-// ctx ends first.
-func (f *FSM) SQLContenders(ctx context.Context) []uint64 {
+// SQLContention returns the result of sqltx.Scheduler.Contention. It waits while an entry is applied, and returns the
+// zero value if ctx ends first.
+func (f *FSM) SQLContention(ctx context.Context) sqltx.Contention {
 	if !f.writer.lockWithin(ctx) {
-		return nil
+		return sqltx.Contention{}
 	}
 	defer f.writer.unlock()
-	return f.sql.Contenders()
+	return f.sql.Contention()
 }

@@ -20,6 +20,7 @@ type Hooks struct {
 	Heartbeat       time.Duration // heartbeat and election timeouts
 	StaleAfter      time.Duration // how far a node may be behind before it is stale
 	ClaimTimeout    time.Duration // how long a member has to claim its queued SQL requests
+	MaxSilence      time.Duration // how long the queued SQL requests of a silent member keep their places
 	SnapshotEntries uint64        // log entries after which a snapshot is due
 	TrailingLogs    uint64        // log entries kept before a snapshot
 	// ManyKeys is the total size of the keys, in bytes, above which snapshots become incremental.
@@ -43,6 +44,7 @@ type Hooks struct {
 func (h *Hooks) setDefaults() {
 	h.Format = cmp.Or(h.Format, record.Format)
 	h.ClaimTimeout = cmp.Or(h.ClaimTimeout, claimTimeout)
+	h.MaxSilence = cmp.Or(h.MaxSilence, maxSilence)
 	if h.Wall == nil {
 		h.Wall = time.Now
 	}

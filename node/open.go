@@ -208,7 +208,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 		Pace:           b.pace,
 		Rank:           cluster.Rank,
 		Settle:         b.settle,
-		Awaits:         b.store.SQLWaiters().Expects,
+		Awaits:         b.store.SQLWaiters().Claims,
 		StaleAfter:     h.StaleAfter,
 		Network: replication.Network{
 			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
@@ -348,7 +348,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	n.gates = newGates(replica.BatchBytes)
 	n.sqlQueue = &sqlQueue{
 		store: store, replica: replica, members: members, log: log, replicate: n.replicate, gate: n.gates.sql,
-		contended: task.NewSignal(), claimTimeout: b.hooks.ClaimTimeout,
+		contended: task.NewSignal(), claimTimeout: b.hooks.ClaimTimeout, maxSilence: b.hooks.MaxSilence,
 	}
 	n.stamper = &stamper{store: store, replica: replica, formats: n.formats, log: log}
 	n.indexer = &indexer{

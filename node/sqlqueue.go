@@ -50,8 +50,8 @@ type sqlQueue struct {
 	blocker atomic.Uint64
 	// contended wakes watchOrphans when requests may be waiting for the write lock.
 	contended task.Signal
-	// claimTimeout is Hooks.ClaimTimeout.
-	claimTimeout time.Duration
+	// claimTimeout and maxSilence are Hooks.ClaimTimeout and Hooks.MaxSilence.
+	claimTimeout, maxSilence time.Duration
 }
 
 func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {

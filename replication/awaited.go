@@ -11,8 +11,9 @@ import (
 
 // Unawaited asks all members whether they wait for the results with the given ids, and returns the ids that no member
 // has claimed; see Config.Awaits. A member claims nothing if it is stale, if it does not know the question, or if it does
-// not answer within the given time plus an allowance for network latency.
-func (r *Replica) Unawaited(ctx context.Context, ids []uint64, within time.Duration) []uint64 {
+// not answer within the given time plus an allowance for network latency. silent reports whether that time has
+// run out, in which case the ids may belong to a member that is only slow.
+func (r *Replica) Unawaited(ctx context.Context, ids []uint64, within time.Duration) (_ []uint64, silent bool) {
 	ctx, cancel := r.port.WithTimeout(ctx, within, peer.CallTrips)
 	defer cancel()
 	servers := r.raft.Roster.Servers()
@@ -22,11 +23,14 @@ func (r *Replica) Unawaited(ctx context.Context, ids []uint64, within time.Durat
 		calls.Go(func() { claims[i] = r.askAwaited(ctx, r.raft.Roster.Member(s), ids) })
 	}
 	calls.Wait()
+	// A call can notice the deadline before ctx does.
+	deadline, _ := ctx.Deadline()
+	silent = ctx.Err() != nil || !time.Now().Before(deadline)
 	claimed := map[uint64]bool{}
 	for _, id := range slices.Concat(claims...) {
 		claimed[id] = true
 	}
-	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return claimed[id] })
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return claimed[id] }), silent
 }
 
 // askAwaited returns the ids that m claims.

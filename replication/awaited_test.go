@@ -26,7 +26,8 @@ func TestUnawaited(t *testing.T) {
 			t.Helper()
 			testenv.Eventually(t, what, func() bool {
 				asked := []uint64{nobodys, ids["n1"], ids["n2"], ids["n3"]}
-				return slices.Equal(leader.Unawaited(t.Context(), asked, time.Second), want)
+				got, _ := leader.Unawaited(t.Context(), asked, time.Second)
+				return slices.Equal(got, want)
 			})
 		}
 		await("all members claim their results", nobodys)

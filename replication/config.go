@@ -88,8 +88,8 @@ type Config struct {
 	// Settle is called on the leader before it chooses a read index, and may be nil. It lets the application commit
 	// entries that are overdue, so that the read includes them. It must return well within Timeouts.Probe.
 	Settle func(context.Context)
-	// Awaits reports whether this node waits for a result that a later entry will produce; see Replica.Unawaited. The
-	// application chooses the ids of such results. Awaits must not block, and may be nil.
+	// Awaits reports whether this node waits for a result that a later entry will produce, or still uses that result; see
+	// Replica.Unawaited. The application chooses the ids of such results. Awaits must not block, and may be nil.
 	Awaits func(id uint64) bool
 	// StaleAfter is how far a node may be behind before it is stale. The default is 10 s.
 	StaleAfter time.Duration

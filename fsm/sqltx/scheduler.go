@@ -15,6 +15,7 @@
 //	limits.go       the timeouts that clients set
 //	agenda.go       what the leader has to propose
 //	waiters.go      results that arrive after the entry of their request
+//	contention.go   the requests that take the write lock, for finding those of dead nodes
 //	pause.go        holding new transactions back while a node restarts its WAL
 //	frozen.go       snapshots
 package sqltx
@@ -84,6 +85,8 @@ type Scheduler struct {
 	db      *sqlite.Store
 	queue   queue
 	turns   turns
+	// timedOut is Contention.TimedOut. It is local to this node.
+	timedOut []uint64
 }
 
 // New returns a Scheduler without transactions.
@@ -187,24 +190,15 @@ func (s *Scheduler) original(r *request) *request {
 // runs in the background instead. In that case run returns complete == false.
 func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.Result, complete bool, err error) {
 	if !r.execs {
+		previous := s.Table.holder
 		res, err = s.machine.Run(index, &r.Request, s.db.Runner())
+		s.noteGrant(r, previous)
 		return res, true, err
 	}
 	if !s.turns.required {
 		return s.runMetered(c, index, r)
 	}
 	return s.runTurn(c, index, r)
-}
-
-// Contenders returns the waiters of the queued requests that would give the write lock to a client's transaction, in the
-// order of the queue. It must be called between entries.
-func (s *Scheduler) Contenders() (waiters []uint64) {
-	for _, r := range s.queue.waiting {
-		if !r.execs {
-			waiters = append(waiters, r.waiters...)
-		}
-	}
-	return waiters
 }
 
 // Advance stages a record.SQLAdvance.
@@ -219,6 +213,7 @@ func (s *Scheduler) Advance(c *record.Change, index uint64, rec []byte) (record.
 		if t := s.Table.slowRequest(end.Transaction); t != nil {
 			err = s.complete(c, index, t)
 		} else if t := s.Table.open[end.Transaction]; t != nil && t.activity == end.Activity {
+			s.noteTimeout(t)
 			err = s.Table.rollback(t)
 		} else {
 			err = s.Audit.checkEnd(end.Transaction)

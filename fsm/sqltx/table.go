@@ -64,6 +64,8 @@ type transaction struct {
 	// pin holds the version of the database that the transaction reads, which is the version at index readAt.
 	// It is set when a later write changes the database. It is nil if this node has lost that version.
 	pin *sqlite.Pin
+	// lockedBy holds the waiters of the request that took the write lock, if this node has applied that request.
+	lockedBy []uint64
 }
 
 // Table holds the open transactions. Begin and Step must be called by the applying goroutine. Its

@@ -1,6 +1,7 @@
 package sqltx
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -14,6 +15,7 @@ type Waiters struct {
 
 	mu       sync.Mutex
 	expected map[uint64]chan []byte
+	granted  []uint64 // the last of this node's waiters that have given the write lock to a transaction
 }
 
 type delivery struct {
@@ -39,11 +41,24 @@ func (ws *Waiters) Expect(waiter uint64) (result <-chan []byte, forget func()) {
 	}
 }
 
-// Expects reports whether this node waits for the result of the given waiter. It is safe for concurrent use.
-func (ws *Waiters) Expects(waiter uint64) bool {
+// Claims reports whether this node waits for the result of the given waiter, or has recently taken the write lock with
+// it. It is safe for concurrent use.
+func (ws *Waiters) Claims(waiter uint64) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	return ws.expected[waiter] != nil
+	return ws.expected[waiter] != nil || slices.Contains(ws.granted, waiter)
+}
+
+// noteGrant records that a request with the given waiters has taken the write lock. It must be called before the result
+// is staged.
+func (ws *Waiters) noteGrant(waiters []uint64) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	for _, waiter := range waiters {
+		if ws.expected[waiter] != nil {
+			ws.granted = appendRecent(ws.granted, maxGranted, waiter)
+		}
+	}
 }
 
 // stage queues res for delivery to all attempts of a request, which are identified by their waiter numbers.
