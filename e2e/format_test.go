@@ -101,6 +101,39 @@ func TestOlderMember(t *testing.T) {
 	}
 }
 
+// TestReadinessEndsUpgrade checks that all nodes write the newest format once the last member is upgraded and ready,
+// although their last attempts to ask that member have timed out.
+func TestReadinessEndsUpgrade(t *testing.T) {
+	t.Parallel()
+	var format atomic.Uint64
+	format.Store(record.FormatVersioned - 1)
+	c := startWithFormat(t, &format)
+	last, others := c.members[2], c.members[:2]
+	c.transferLeadership(others[0].ID)
+	others[0].sqlCall(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	last.Pause()
+	for _, m := range others {
+		m.insert("1")
+	}
+	last.Kill()
+	last.Resume()
+	format.Store(record.Format)
+	last.Restart()
+	c.wait("the last member to be ready", func() error {
+		if ready, why := last.Ready(c.ctx()); !ready {
+			return errors.New(why)
+		}
+		return nil
+	})
+	// Only record.FormatLargeResults lets a write return this many rows.
+	const large = "INSERT INTO t SELECT value FROM generate_series(1, 20000) RETURNING a"
+	for _, m := range []*Member{others[1], others[0]} {
+		if _, err := m.exec(t, large); err != nil {
+			t.Errorf("%s: %v", m.ID, err)
+		}
+	}
+}
+
 // TestNotReadyBeforeRejoining checks that a wiped voter is not ready while its request to rejoin is
 // refused. The node cannot vote, and readiness would signal that it is safe to replace the next node.
 func TestNotReadyBeforeRejoining(t *testing.T) {

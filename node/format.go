@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,6 +31,9 @@ const formatPollInterval = 5 * time.Second
 // slowPoll is the threshold for detecting a timeout: a poll of the members that takes at least this long is
 // assumed to have timed out.
 const slowPoll = 900 * time.Millisecond
+
+// readyPoll is how long a readiness check waits for the members' record formats on a local network.
+const readyPoll = 500 * time.Millisecond
 
 var errStarting = fault.New(fault.NoLeader, "this node has just started, and has not caught up with a leader yet")
 
@@ -159,8 +163,35 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	if f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
 	}
+	if f.pollsAreSlow() {
+		// The silent member may be upgraded and ready by now, in which case raise has committed the newest format.
+		if err := f.replica.ReadIndex(ctx); err != nil {
+			return 0, fault.From(err)
+		}
+	}
 	used, err := f.awaitUsed(ctx, record.FormatVersioned)
 	return max(used, oldest), err
+}
+
+// raise puts the newest format into the log if all members report that they understand it. A node calls raise before it
+// reports that it is ready. When the last upgraded member is ready, all writes therefore use that format, even on the
+// nodes that have stopped asking this member. raise returns an error only if ctx ends before the format is committed.
+func (f *formats) raise(ctx context.Context) error {
+	if f.used() >= record.FormatVersioned || f.replica.Refusal() != nil {
+		return nil
+	}
+	polling, cancel := f.replica.WithTimeout(ctx, readyPoll)
+	defer cancel()
+	members := f.members.Poll(polling)
+	if len(members) == 0 || slices.ContainsFunc(members, func(m replication.MemberStatus) bool {
+		return !m.Reachable || cluster.DecodeInfo(m.Info).Format < record.FormatVersioned
+	}) {
+		return nil
+	}
+	if _, err := f.replica.Propose(ctx, formatRecord(record.FormatVersioned)); err != nil {
+		return ctx.Err() // A cluster that refuses writes can still serve reads.
+	}
+	return nil
 }
 
 // next returns the format to which the leader can raise the log, or zero if the log has to keep its format.
@@ -185,11 +216,17 @@ func (f *formats) allSupport(ctx context.Context, format uint64) bool {
 	if format <= f.used() {
 		return true
 	}
-	if at := f.slowAt.Load(); at != nil && time.Since(*at) < formatPollInterval+2*slowPoll {
+	if f.pollsAreSlow() {
 		return false
 	}
 	names, err := f.outdated(ctx, format)
 	return err == nil && len(names) == 0
+}
+
+// pollsAreSlow reports whether a recent poll has timed out while a member was outdated.
+func (f *formats) pollsAreSlow() bool {
+	at := f.slowAt.Load()
+	return at != nil && time.Since(*at) < formatPollInterval+2*slowPoll
 }
 
 // outdated describes the members that are not known to understand format. A member that has not answered since

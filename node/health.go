@@ -23,6 +23,7 @@ import (
 type Health struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
+	formats   *formats
 	log       *slog.Logger
 	reserves  *reserve.Reserves
 	memory    *host.Memory
@@ -44,7 +45,8 @@ const readyTimeout = time.Second
 
 // Ready reports whether this node should receive requests. Like a linearizable read, it
 // asks the leader: this node's view of the leader and the commit index may be
-// out of date, especially after a start.
+// out of date, especially after a start. The last member of an upgrade is ready only once the log has the newest
+// record format.
 func (h *Health) Ready(ctx context.Context) []Check {
 	if h.replica.Halter.Err() != nil {
 		return h.LocalChecks()
@@ -60,6 +62,7 @@ func (h *Health) Ready(ctx context.Context) []Check {
 	if err == nil {
 		select {
 		case <-h.replica.Recovered(): // This channel closes shortly after the first ReadIndex.
+			err = h.formats.raise(ctx)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}

@@ -380,7 +380,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		LeaderProgress: members.LeaderBackup,
 	}, log)
 	n.Health = &Health{
-		store: store, replica: replica, log: log, reserves: n.Reserves, memory: b.memory,
+		store: store, replica: replica, formats: n.formats, log: log, reserves: n.Reserves, memory: b.memory,
 		failure: n.failure, rebuilder: b.rebuilder, apiKey: b.apiKey, backups: n.Backups, extra: cfg.Checks,
 		started: time.Now(),
 	}
