@@ -255,6 +255,9 @@ func TestPauseAfterOrphans(t *testing.T) {
 		{"begins on a restarted leader", 200, usual, "leader", sendBegin, restart},
 		{"begins on a killed non-voter", 12, usual, "non-voter", sendBegin, kill},
 		{"brief begins on a frozen leader", 200, 200 * time.Millisecond, "leader", sendBegin, freeze},
+		{"begins of 600 ms on a frozen follower", 12, 600 * time.Millisecond, "follower", sendBegin, freeze},
+		{"begins of 2 s on a frozen follower", 12, 2 * time.Second, "follower", sendBegin, freeze},
+		{"begins of 3 s on a frozen leader", 12, 3 * time.Second, "leader", sendBegin, freeze},
 		{"long begins on a frozen leader", 12, 10 * time.Second, "leader", sendBegin, freeze},
 		{"first writes on a frozen follower", 200, usual, "follower", sendFirstWrite, freeze},
 	} {
