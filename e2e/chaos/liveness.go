@@ -62,7 +62,9 @@ func (r *run) checkLiveness() error {
 	stream := 3<<32 + uint64(r.report.Faults[livenessName])
 	ph := &phase{run: r, cluster: r.cluster, random: rand.New(rand.NewPCG(r.Seed, stream)), began: time.Now()}
 	injure := ph.injureAtRandom
-	if ph.oneIn(8) {
+	if ph.suitsOversized() {
+		injure = ph.supersedeOversized
+	} else if ph.oneIn(8) {
 		injure = ph.unmountAfterDeaths
 	} else if ph.oneIn(7) {
 		injure = ph.unmountBesideFullDisks

@@ -141,4 +141,13 @@ var majorityMutations = []mutation{
 		new:    "\n",
 		by:     test("replication", "TestSnapshotEndsWaitingEntry"), says: "FAIL: TestSnapshotEndsWaitingEntry/arrived",
 	},
+	{
+		name:   "voter-waits",
+		breaks: "a majority writes although one of its voters has no room for a statement that a snapshot replaces",
+		file:   "replication/consensus/install.go",
+		old:    "	k.durable()\n",
+		new:    "\n",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 16 --seeds 1 --faults liveness"},
+		says:   "for a bare majority to write",
+	},
 }
