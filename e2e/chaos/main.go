@@ -21,12 +21,14 @@
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
 //	liveness.go, majority.go          the phase that heals only a bare majority, and requires writes from it
 //	lasting.go                        the faults of that phase
+//	oversized.go                      a phase in which a needed voter waits for disk space
 //	capacity.go, space.go             free disk space, and faults that reduce it
 //	volumes.go, twins.go              volumes that are lost or missing; two processes of one node
 //	cluster.go, member.go, node.go    the nodes; links.go is the network between them
 //	process.go, disks.go              nodes as processes, on disks that can lose data
 //	seeds.go, simulation.go           simulated runs, one process for each seed
 //	simnode.go, machine.go            a simulated node and its computer
+//	quiesce.go                        waiting until no goroutine can change a file
 //	steps.go, invariants.go           faults and assertions at single steps of replication
 //	geography.go, progress.go         wide-area networks, and deadlines for progress on them
 //	scenarios.go                      precisely timed combinations of faults

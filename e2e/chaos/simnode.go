@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"runtime"
-	"runtime/metrics"
 	"sync"
 	"syscall"
 	"time"
@@ -197,7 +195,10 @@ func (n *simNode) crash() {
 	}
 	quiesce()
 	fmt.Fprintf(n.log, "time=%s killed %s\n", time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), n.config.ID)
-	n.crashed, n.err = true, errors.Join(errors.New("killed"), copyDir(n.image(), n.config.Dir))
+	if err := copyDir(n.image(), n.config.Dir); err != nil {
+		n.simulator.invariants.violate("the simulation has failed to copy the files of %s: %w", n.config.ID, err)
+	}
+	n.crashed, n.err = true, errors.New("killed")
 	n.die()
 	n.host.Kill()
 }
@@ -246,22 +247,5 @@ func (n *simNode) sleep(d time.Duration) {
 	select {
 	case <-timer.C:
 	case <-n.alive.Done():
-	}
-}
-
-// quiesce returns when all other goroutines are blocked, so that no file changes until the
-// caller blocks too. Unlike synctest.Wait, it accepts goroutines that wait for a mutex, which the
-// caller may hold.
-func quiesce() {
-	samples := []metrics.Sample{
-		{Name: "/sched/goroutines/runnable:goroutines"},
-		{Name: "/sched/goroutines/not-in-go:goroutines"},
-	}
-	for {
-		runtime.Gosched()
-		metrics.Read(samples)
-		if samples[0].Value.Uint64()+samples[1].Value.Uint64() == 0 {
-			return
-		}
 	}
 }
