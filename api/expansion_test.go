@@ -135,7 +135,7 @@ func TestStreamsKeepFewLargeFilters(t *testing.T) {
 	request := "GET /v1/stream?collection=c&filter=" + url.QueryEscape(deepFilter) + " HTTP/1.1\r\nHost: h\r\n\r\n"
 	open := func() (status int, conn net.Conn) {
 		conn = f.stall(request)
-		res, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // closing the connection ends the body
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -237,7 +237,7 @@ func (b *batchRun) gather(
 			return nil, nil, err
 		}
 	}
-	return group, nil, nil
+	return group, nil, nil //nolint:nilerr // a step that cannot be prepared reports its error when its turn comes
 }
 
 // follows reports whether c, the condition of step i, holds if and only if the previous step has succeeded.
