@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // CountsRows reports whether a statement sets SQLite's count of changed rows. After other statements, such
@@ -84,7 +85,7 @@ func DroppedTable(sql string) (name string, ok bool) {
 func DroppedTables(x *record.SQLExec) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for i, s := range x.All {
-			name, drops := DroppedTable(textOf(s.SQL))
+			name, drops := DroppedTable(nocopy.String(s.SQL))
 			if drops && s.Action == record.SQLRun && !yield(i, strings.Clone(name)) {
 				return
 			}

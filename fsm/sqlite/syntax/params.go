@@ -8,6 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // MaxParams is the highest parameter number.
@@ -30,7 +31,7 @@ func NamedParams(sql []byte, values NamedValues) (iter.Seq[record.SQLValue], err
 	var params []positioned
 	last := 0
 	seen := map[string]bool{}
-	l := lexer{text: textOf(sql)}
+	l := lexer{text: nocopy.String(sql)}
 	for kind, name := l.next(); kind != tokenEnd; kind, name = l.next() {
 		if kind != tokenParam || seen[name] {
 			continue

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // Plan sets the Action of the statements in x that SQLite cannot run inside a transaction, such as BEGIN
@@ -53,7 +54,7 @@ var ErrTxControl = refuse(`transactions are not controlled by statements: use /v
 const maxHead = 16 << 10
 
 // headWord is like FirstWord, but looks only at the first maxHead bytes of sql.
-func headWord(sql []byte) string { return FirstWord(textOf(sql[:min(len(sql), maxHead)])) }
+func headWord(sql []byte) string { return FirstWord(nocopy.String(sql[:min(len(sql), maxHead)])) }
 
 var (
 	errLonePragma = refuse("the PRAGMA lasts for only one request: " +
@@ -103,7 +104,7 @@ func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error
 }
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
-	name, value := parsePragma(textOf(s.SQL))
+	name, value := parsePragma(nocopy.String(s.SQL))
 	lasts := p.multi || p.open // This is true if the pragma can affect a later statement.
 	switch {
 	case name == "user_version" || name == "application_id":

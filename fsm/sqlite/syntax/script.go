@@ -7,12 +7,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 var errLongScript = refuse("the script has more than %d statements", record.MaxScript)
 
 func errUnterminated(index int, sql string) error {
-	return RefuseStatement(index, bytesOf(sql), "the script ends inside a quoted text")
+	return RefuseStatement(index, nocopy.Bytes(sql), "the script ends inside a quoted text")
 }
 
 // Script is a script as a client has sent it. It may be a dump of the sqlite3 shell.
@@ -27,7 +28,7 @@ var errLimit = errors.New("the script exceeds the limit")
 // Size returns the number of bytes that the statements take in a record, without building that record. It stops counting
 // once the size exceeds limit.
 func (s Script) Size(limit int) (size int, err error) {
-	err = eachUndumped(textOf(s.Text), func(statement record.SQLStatement) error {
+	err = eachUndumped(nocopy.String(s.Text), func(statement record.SQLStatement) error {
 		size += statement.Size()
 		if s.Values != nil {
 			params, err := NamedParams(statement.SQL, s.Values)
@@ -54,7 +55,7 @@ const paramCountBytes = 2
 func (s Script) Record(size int) (*record.SQLExec, error) {
 	x := record.NewSQLScript()
 	x.Grow(size)
-	return x, eachUndumped(textOf(s.Text), func(statement record.SQLStatement) error {
+	return x, eachUndumped(nocopy.String(s.Text), func(statement record.SQLStatement) error {
 		if s.Values != nil {
 			params, err := NamedParams(statement.SQL, s.Values)
 			if err != nil {

@@ -16,16 +16,9 @@ package syntax
 
 import (
 	"fmt"
-	"unsafe"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
-
-// textOf returns sql as a string without copying it. sql must not change while the string is in use.
-func textOf(sql []byte) string { return unsafe.String(unsafe.SliceData(sql), len(sql)) }
-
-// bytesOf returns the bytes of text without copying them. They must not be modified.
-func bytesOf(text string) []byte { return unsafe.Slice(unsafe.StringData(text), len(text)) }
 
 // refuse returns the error of a refused statement.
 func refuse(format string, args ...any) *fault.Error {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // InlineTemporary rewrites CREATE TEMP TABLE to CREATE TABLE in a request with several statements. It
@@ -55,7 +56,7 @@ func parseTableStatement(sql []byte) (t tableStatement) {
 	if word := headWord(sql); word != "CREATE" && word != "DROP" {
 		return t
 	}
-	l := lexer{text: textOf(sql)}
+	l := lexer{text: nocopy.String(sql)}
 	_, verb := l.next()
 	l.skip()
 	t.from = l.at

@@ -6,6 +6,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // undump rewrites a dump of the sqlite3 shell. A dump inserts virtual tables directly into the
@@ -32,7 +33,7 @@ func eachUndumped(script string, f func(record.SQLStatement) error) error {
 	}
 	for l := (lexer{text: script}); l.at < len(script); {
 		sql, end := l.statement()
-		s := record.SQLStatement{SQL: bytesOf(sql)}
+		s := record.SQLStatement{SQL: nocopy.Bytes(sql)}
 		switch {
 		case end == tokenUnterminated:
 			return errUnterminated(count, sql)
@@ -58,7 +59,7 @@ func (u *undump) replace(s *record.SQLStatement) error {
 	if !strings.ContainsRune("CIPcip", rune(s.SQL[0])) {
 		return nil
 	}
-	l := lexer{text: textOf(s.SQL)}
+	l := lexer{text: nocopy.String(s.SQL)}
 	verb, name := l.target()
 	switch {
 	case verb == "PRAGMA" && strings.EqualFold(name, "writable_schema"):
@@ -85,7 +86,7 @@ func (u *undump) replaceShadow(s *record.SQLStatement, verb, table, rest string)
 	switch part := table[cut+1:]; {
 	case !isVirtual || !isShadowSuffix(part):
 	case verb == "INSERT" && part == "content" && insert != "":
-		s.SQL = bytesOf(insert + rest)
+		s.SQL = nocopy.Bytes(insert + rest)
 	default:
 		s.Action = record.SQLSkip
 	}
@@ -186,7 +187,7 @@ func fullTextColumns(l *lexer) (columns, content string, external bool) {
 			}
 		}
 		if kind == tokenEnd || word == ")" {
-			return strings.TrimPrefix(textOf(list), ", "), content, external
+			return strings.TrimPrefix(nocopy.String(list), ", "), content, external
 		}
 	}
 }
