@@ -9,8 +9,8 @@ var majorityMutations = []mutation{
 		name:   "keep-orphans",
 		breaks: "the transactions that a dead node has left waiting delay writers by one idle timeout at most",
 		file:   "node/sqlorphans.go",
-		old:    "slices.ContainsFunc(contenders, waitedBefore)",
-		new:    "false && slices.ContainsFunc(contenders, waitedBefore)",
+		old:    "slices.ContainsFunc(c.Waiting, waitedBefore)",
+		new:    "false && slices.ContainsFunc(c.Waiting, waitedBefore)",
 		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 3 --seeds 1 --faults strand"}, says: "behind stranded",
 	},
 	{
