@@ -163,7 +163,7 @@ func (s *session) query(ctx context.Context, pool *Queries, q *Query, fail func(
 	c.setCounters(s.counters)
 	c.authorizer.querying, c.scratch.disk = true, s.w.usage
 	r := Reader{readers: pool, c: c, borrowed: true}
-	restoreMemory := s.w.limitMemory()
+	restoreMemory := s.w.limitQueryMemory()
 	res, err := r.queryAt(ctx, q)
 	restoreMemory()
 	c.authorizer.querying, c.scratch.disk, c.scratch.refused = false, nil, nil

@@ -1,6 +1,9 @@
 package sqlite
 
-import "github.com/kissvdb/kissvdb/internal/resources"
+import (
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/resources"
+)
 
 // A statement of a few kilobytes can make the engine allocate a gigabyte. While a record is measured (see approval.go), it
 // may therefore use only the memory that this node has free. A record that has been approved, or that is older than
@@ -44,4 +47,16 @@ func (w *writer) limitMemory() (restore func()) {
 	c := w.c
 	c.host.LimitMemory(w.schemaMemory + w.freeMemory)
 	return func() { c.unlessAbandoned(c.host.UnlimitMemory) }
+}
+
+// limitQueryMemory is like limitMemory for a query on the writing connection. Only this node runs the query, so it gets
+// the limit and the sorters of the newest format.
+func (w *writer) limitQueryMemory() (restore func()) {
+	c := w.c
+	c.host.SetSorterMemory(sorterMemory(rulesOf(record.Format)))
+	restoreLimit := w.limitMemory()
+	return func() {
+		restoreLimit()
+		c.unlessAbandoned(func() { c.host.SetSorterMemory(sorterMemory(w.rules)) })
+	}
 }

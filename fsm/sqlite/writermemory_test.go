@@ -70,8 +70,13 @@ func TestSortersFitMeasuredMemory(t *testing.T) {
 	commit(t, w)
 	w.freeMemory = 64 << 20
 	const rows = "SELECT value AS n, printf('%.*c', 100000, 'x') AS b FROM generate_series(1, 400)"
-	sql := "INSERT INTO t SELECT length(b) FROM (SELECT max(n) AS n, b FROM (" + rows + ") GROUP BY -n, b ORDER BY n%7, b LIMIT -1)"
-	op := operation{x: record.NewSQLExec(record.SQLStatement{SQL: []byte(sql)}), rules: rulesOf(record.Format)}
+	const sql = "SELECT length(b) FROM (SELECT max(n) AS n, b FROM (" + rows + ") GROUP BY -n, b ORDER BY n%7, b LIMIT -1)"
+	// The connection still has the rules of an old format, as it has during an upgrade.
+	s, query := session{w: w}, &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}}
+	if res, err := s.query(t.Context(), &Queries{}, query, func(err error) { t.Error(err) }); err != nil || len(res.Rows) != 400 {
+		t.Errorf("the query returns %d rows, %v", len(res.Rows), err)
+	}
+	op := operation{x: record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t " + sql)}), rules: rulesOf(record.Format)}
 	if _, f, err := w.exec(op); f != nil || err != nil {
 		t.Fatal(f, err)
 	}
