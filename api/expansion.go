@@ -2,7 +2,6 @@ package api
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -88,7 +87,8 @@ func parseCounted[T interface{ Overhead() int }](q *quota, parse func() (T, erro
 }
 
 // expand makes the request hold the memory for a body of about the given size, and waits for it if necessary. The
-// tolerance spares ordinary requests a second wait.
+// tolerance spares ordinary requests a second wait. The request does not take its token's turn for large bodies, because
+// it might keep that turn from the holder of the write lock.
 func (r *request) expand(size int) error {
 	held := max(int(r.body.w.bodyBytes/bodyCopies), smallTransfer)
 	if size <= withTolerance(held) {
@@ -101,12 +101,6 @@ func (r *request) expand(size int) error {
 	// The holder of the write lock must not wait for the requests that wait for it. No other request may pass the
 	// queue, because a short body could then take any amount of memory.
 	w.transfer.Urgent = r.transaction != nil && r.transaction.HoldsLock()
-	if !w.transfer.Urgent {
-		if err := r.body.awaitLargeTurn(r.Request, size); err != nil {
-			return err
-		}
-		w.setReadDeadline(time.Time{})
-	}
 	n := int64(size * bodyCopies)
 	if !w.transfer.TryHold(n, 0) {
 		if err := r.body.awaitMemory(r.Context(), n, 0); err != nil {

@@ -61,30 +61,31 @@ func TestExpansionWaitsForMemory(t *testing.T) {
 	}
 }
 
-// TestLockHolderExpandsAtOnce checks that the holder of the write lock waits neither for the memory nor for the turn of
-// its token, which a write behind it holds.
-func TestLockHolderExpandsAtOnce(t *testing.T) {
-	f := newFixtureOn(t, openSQLNode(t), func(cfg *Config) { cfg.APIKey, cfg.MaxBodyBytes = signingKey, 4<<20 })
-	f.do("POST", "/v1/sql/exec", `{"sql":"CREATE TABLE orders(item)"}`, headers{"X-API-Key": signingKey}).has(t, 200, "")
-	limited := customer(t, 7, func(c *access.Claims) {
-		c.SQL, c.Write, c.Rate = access.SQLClaim{}, []string{"sql"}, access.Rate{Requests: 1000}
-	})
-	var begun struct{ Transaction string }
-	if err := json.Unmarshal([]byte(f.do("POST", "/v1/sql/begin", `{"timeout_ms":60000}`, limited).body), &begun); err != nil {
-		t.Fatal(err)
+// TestLockHolderPassesExpansions checks that the holder of the write lock waits neither for the memory nor for the turn of
+// its token that a write behind it holds, if one of the two requests has expanded.
+func TestLockHolderPassesExpansions(t *testing.T) {
+	large := `"sql":"DELETE FROM orders WHERE item = ?","params":["` + strings.Repeat("x", 2*largeBody-100) + `"]}`
+	expanding := `"script":true,"params":{"32766":1},"sql":"` + strings.Repeat("SELECT ?32766;", 40) + `"}`
+	for _, c := range []struct{ waiting, holding string }{{large, expanding}, {expanding, large}} {
+		f := newFixtureOn(t, openSQLNode(t), func(cfg *Config) { cfg.APIKey, cfg.MaxBodyBytes = signingKey, 4<<20 })
+		limited := customer(t, 7, func(c *access.Claims) {
+			c.SQL, c.Write, c.Rate = access.SQLClaim{}, []string{"sql"}, access.Rate{Requests: 1000}
+		})
+		post := func(route, body string) answer { return f.do("POST", "/v1/sql/"+route, body, limited) }
+		wantOK(t, "creating the table", post("exec", `{"sql":"CREATE TABLE orders(item)"}`))
+		var begun struct{ Transaction string }
+		if err := json.Unmarshal([]byte(post("begin", `{"timeout_ms":60000}`).body), &begun); err != nil {
+			t.Fatal(err)
+		}
+		var wg sync.WaitGroup
+		wg.Go(func() { post("exec", "{"+c.waiting).has(t, 200, "") })
+		testenv.Until(t, func() bool { return f.node.SQL.Transactions().Waiting == 1 })
+		f.occupyBudget()
+		member := `{"transaction":"` + begun.Transaction + `"`
+		post("exec", member+","+c.holding).has(t, 200, `"rows_affected":0`)
+		post("commit", member+"}").has(t, 200, "")
+		wg.Wait()
 	}
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		large := `{"sql":"DELETE FROM orders WHERE item = ?","params":["` + strings.Repeat("x", 2*largeBody-100) + `"]}`
-		f.do("POST", "/v1/sql/exec", large, limited).has(t, 200, "")
-	})
-	testenv.Until(t, func() bool { return f.node.SQL.Transactions().Waiting == 1 })
-	f.occupyBudget()
-	member := `{"transaction":"` + begun.Transaction + `"`
-	script := `,"script":true,"params":{"32766":1},"sql":"` + strings.Repeat("SELECT ?32766;", 40) + `"}`
-	f.do("POST", "/v1/sql/exec", member+script, limited).has(t, 200, `"statements":40`)
-	f.do("POST", "/v1/sql/commit", member+"}", limited).has(t, 200, "")
-	wg.Wait()
 }
 
 // TestExpansionIsRefused checks that a request which cannot fit is refused with a clear error, and writes nothing.

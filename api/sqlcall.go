@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"iter"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -171,6 +172,10 @@ func (r *request) chargeCalls(size int, statements iter.Seq[record.SQLStatement]
 		return nil
 	}
 	r.body.w.meter.received(size - len(r.body.buf))
+	if err := r.body.awaitLargeTurn(r.Request, size); err != nil {
+		return err
+	}
+	r.body.w.setReadDeadline(time.Time{})
 	return r.expand(size)
 }
 
