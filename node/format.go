@@ -174,8 +174,9 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 }
 
 // raise puts the newest format into the log if all members report that they understand it. A node calls raise before it
-// reports that it is ready. When the last upgraded member is ready, all writes therefore use that format, even on the
-// nodes that have stopped asking this member. raise returns an error only if ctx ends before the format is committed.
+// reports that it is ready. Unless a member is silent, all writes therefore use that format once the last upgraded member
+// is ready, even on the nodes that have stopped asking it. raise returns an error only if ctx ends before the format is
+// committed.
 func (f *formats) raise(ctx context.Context) error {
 	if f.used() >= record.FormatVersioned || f.replica.Refusal() != nil {
 		return nil

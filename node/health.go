@@ -45,8 +45,8 @@ const readyTimeout = time.Second
 
 // Ready reports whether this node should receive requests. Like a linearizable read, it
 // asks the leader: this node's view of the leader and the commit index may be
-// out of date, especially after a start. The last member of an upgrade is ready only once the log has the newest
-// record format.
+// out of date, especially after a start. If all members answer, the last member of an upgrade is ready only once the log
+// has the newest record format.
 func (h *Health) Ready(ctx context.Context) []Check {
 	if h.replica.Halter.Err() != nil {
 		return h.LocalChecks()
