@@ -1,6 +1,11 @@
 package node
 
-import "context"
+import (
+	"context"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+)
 
 // Columns returns the names and declared types of the columns that a statement would return,
 // without running it.
@@ -14,4 +19,10 @@ func (s *SQL) Columns(ctx context.Context, sql string, r Read) (names, types []s
 		return nil, nil, s.fault(ctx, err)
 	}
 	return names, types, nil
+}
+
+// Columns is like SQL.Columns, but sees the schema of the transaction.
+func (t *SQLTransaction) Columns(ctx context.Context, sql string) (names, types []string, err error) {
+	res, _, err := t.query(ctx, &sqlite.Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}, ColumnsOnly: true})
+	return res.Columns, res.Types, err
 }

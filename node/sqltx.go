@@ -233,6 +233,10 @@ func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.
 func (t *SQLTransaction) Query(
 	ctx context.Context, statement record.SQLStatement, large bool,
 ) (record.SQLResult, uint64, error) {
+	return t.query(ctx, &sqlite.Query{SQLStatement: statement, Large: large})
+}
+
+func (t *SQLTransaction) query(ctx context.Context, q *sqlite.Query) (record.SQLResult, uint64, error) {
 	run, offset, err := t.announce(ctx)
 	if err != nil {
 		return record.SQLResult{}, 0, t.s.n.readFault(err)
@@ -242,7 +246,7 @@ func (t *SQLTransaction) Query(
 		return record.SQLResult{}, offset, err
 	}
 	defer endScan(t.Meter)
-	res, err := t.runQuery(ctx, run, &sqlite.Query{SQLStatement: statement, Large: large})
+	res, err := t.runQuery(ctx, run, q)
 	if err == nil {
 		return res, offset, nil
 	}

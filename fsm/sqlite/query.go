@@ -21,7 +21,9 @@ type Query struct {
 	// Large removes the row limit and raises the size limit of the result. It is used in transactions,
 	// which cannot stream rows, because their next statement may arrive before the last row has been read.
 	Large bool
-	Now   int64 // the time of day in Unix ms; not used by Reader.Query
+	// ColumnsOnly asks for the result of Reader.Columns. The statement does not run, so it may be a write.
+	ColumnsOnly bool
+	Now         int64 // the time of day in Unix ms; not used by Reader.Query
 }
 
 // queryAt is like Query, but uses q.Now as the current time.
@@ -33,6 +35,10 @@ func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error
 // Query runs a read-only statement and returns its rows. It is canceled with ctx. A
 // refusal is a *fault.Error; other errors are local failures.
 func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
+	if q.ColumnsOnly {
+		res.Columns, res.Types, err = r.Columns(string(q.SQL))
+		return res, err
+	}
 	if err := r.loadSchema(); err != nil {
 		return res, err
 	}

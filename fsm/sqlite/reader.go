@@ -337,7 +337,8 @@ func (r *Reader) Columns(sql string) (names, types []string, err error) {
 	defer func() { err = r.explain(newBudget(), err) }()
 	defer guardEngine(&err)()
 	c := r.c
-	c.authorizer.validating = syntax.FirstWord(sql) != "PRAGMA"
+	// The writing connection compiles the statement as it does for EXPLAIN, which leaves no trace in the transaction.
+	c.authorizer.validating = !r.borrowed && syntax.FirstWord(sql) != "PRAGMA"
 	defer func() { c.authorizer.validating = false }()
 	stmt, err := c.compile(sql)
 	if err != nil {
