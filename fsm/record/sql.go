@@ -225,8 +225,8 @@ func (x *SQLExec) validate() error { return nil }
 
 func (x *SQLExec) size() int { return overhead*(1+len(x.expected)) + len(x.encoded) }
 
-// onlyDeletes reports whether an SQLExec deletes or drops, and has no other statements except SELECT. The effects of
-// triggers are ignored.
+// onlyDeletes reports whether an SQLExec deletes, drops or switches foreign keys, and has no other statements except
+// SELECT. The effects of triggers are ignored.
 func onlyDeletes(rec []byte) (deletes bool) {
 	x, err := DecodeSQLExec(rec)
 	if err != nil {
@@ -236,6 +236,8 @@ func onlyDeletes(rec []byte) (deletes bool) {
 		switch {
 		case beginsWith(s.SQL, "DELETE"), beginsWith(s.SQL, "DROP"):
 			deletes = true
+		case s.Action == SQLForeignKeysOff, s.Action == SQLForeignKeysOn:
+			deletes = true // A drop may need these pragmas, also as separate steps of its transaction.
 		case !beginsWith(s.SQL, "SELECT"):
 			return false
 		}
