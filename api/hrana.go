@@ -50,7 +50,7 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, con
 		return err
 	}
 	client := hrana.Client{
-		DB: h.db, Log: w.log,
+		DB: h.db, Keys: h.keys, Log: w.log,
 		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
 		Trusted:  r.write.SQLLimits.Trusted,
 		Executed: func(tx string, x *record.SQLExec, err error) { auditSQL(w, r, err, tx, x) },

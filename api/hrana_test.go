@@ -1,9 +1,12 @@
 package api
 
 import (
+	"regexp"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/api/access"
 )
 
 func TestHranaRoutes(t *testing.T) {
@@ -40,4 +43,36 @@ func TestHranaRoutes(t *testing.T) {
 
 	disabled := newFixture(t, nil)
 	disabled.post("/v2/pipeline", insert).want(t, 404, "not_enabled")
+}
+
+// TestHranaRemembersPragma checks to whom PRAGMA foreign_keys=OFF applies, and who can reach the key that holds it.
+func TestHranaRemembersPragma(t *testing.T) {
+	t.Parallel()
+	f := newKeyedFixture(t)
+	run := func(given headers, script, want string) {
+		t.Helper()
+		f.do("POST", "/v3/pipeline", `{"requests":[{"type":"sequence","sql":"`+script+`"}]}`, given).contains(t, want)
+	}
+	writer := func(life time.Duration) headers {
+		return headers{"Authorization": token(t, nil, []string{"sql", "state/*"}, life)}
+	}
+	const succeeds = `"type":"ok"`
+	key, first, renewed := headers{"X-API-Key": signingKey}, writer(time.Hour), writer(2*time.Hour)
+	run(key, "CREATE TABLE p (id PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)", succeeds)
+	run(first, "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); PRAGMA foreign_keys=OFF", succeeds)
+	run(renewed, "DROP TABLE p", "to drop it for good")
+	run(key, "DROP TABLE p; PRAGMA foreign_keys=OFF", succeeds)
+
+	const list = "/v1/state?prefix=" + access.ReservedPrefix
+	f.do("GET", list, "", first).want(t, 200, "[]")
+	names := regexp.MustCompile(`_kissvdb\.[^"]+`).FindAllString(f.do("GET", list, "", key).body, -1)
+	if len(names) != 2 || names[1] != "_kissvdb.libsql:key" {
+		t.Errorf("the keys are %q", names)
+	}
+	for _, name := range names {
+		f.do("DELETE", "/v1/state/"+name, "", first).want(t, 403, "forbidden")
+		if !access.IsBookkeeping(name) {
+			t.Errorf("%s counts as a user's data", name)
+		}
+	}
 }

@@ -2774,6 +2774,11 @@ paths:
         that ends the transaction, or causes any error while foreign keys are off. The error is then reported for the first
         write of the group, even if a later write caused it.
 
+        `PRAGMA foreign_keys=OFF` also keeps `DROP TABLE` from changing child rows on the credential's other streams, for
+        an hour or until an `ON` that follows the drop of a parent. The cluster remembers it in a key that begins with
+        `_kissvdb.libsql:`, unless the credential only reads or the same request turns it on again. If that key cannot be
+        written, the whole request fails and its stream is closed. The status is 504 if statements may have taken effect.
+
         | subject | limit |
         |---|---|
         | response | 32 MiB |
@@ -2801,6 +2806,8 @@ paths:
         '429': {$ref: '#/components/responses/RateLimited'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
 
   /v3:
     get:
@@ -2849,6 +2856,8 @@ paths:
         '429': {$ref: '#/components/responses/RateLimited'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
 
   /v3/cursor:
     post:
@@ -2881,6 +2890,8 @@ paths:
         '429': {$ref: '#/components/responses/RateLimited'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
 
   /v1/cluster:
     get:

@@ -218,7 +218,7 @@ func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics
 			limits: limits, policy: policy, ops: m.VectorOps,
 		},
 		searches: &searchHandlers{store: n.Vectors, limits: limits, ops: m.VectorOps, seconds: m.SearchSeconds},
-		sql:      &sqlHandlers{db: n.SQL, policy: policy, queries: m.SQLQueries, statements: m.SQLStatements},
+		sql:      &sqlHandlers{db: n.SQL, keys: n.State, policy: policy, queries: m.SQLQueries, statements: m.SQLStatements},
 		stream: &streamHandler{
 			source: n, membership: n.Members.Membership, withheld: n.Members.Withheld,
 			halted: n.Members.Halted(), missingKey: n.Health.MissingKey,

@@ -21,6 +21,7 @@ import (
 // sqlHandlers serves /v1/sql, and decodes the SQL operations of /v1/tx.
 type sqlHandlers struct {
 	db                  *node.SQL
+	keys                *node.State
 	policy              streamPolicy
 	queries, statements prometheus.Counter
 }

@@ -2,9 +2,9 @@ package access
 
 import "regexp"
 
-// bookkeeping matches the names in node/embedding/layout.go.
-var bookkeeping = regexp.MustCompile(
-	`^` + regexp.QuoteMeta(ReservedPrefix) + `(embed\.lease$|embed:[0-9a-f]{16}$|[0-9a-f]{16}\.\d+(:|$))`)
+// bookkeeping matches the names in node/embedding/layout.go and api/hrana/reminder.go.
+var bookkeeping = regexp.MustCompile(`^` + regexp.QuoteMeta(ReservedPrefix) +
+	`(embed\.lease$|embed:[0-9a-f]{16}$|[0-9a-f]{16}\.\d+(:|$)|libsql:(key|[0-9a-f]{32})$)`)
 
 // IsBookkeeping reports whether a key or a collection is one that the nodes maintain. Other names with ReservedPrefix
 // may hold a user's data, because releases before 0.8 did not reserve the prefix.

@@ -171,6 +171,9 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 		switch {
 		case !refused || len(group) == 1 || f.HasOperation && f.Operation == 0:
 			return err
+		// Only a drop that runs alone may leave children without their parent until a later statement replaces it.
+		case b.s.Tx.ID == "" && b.s.memory.current != nil && f.SQLiteCode == violation && endsWithinRebuild(group):
+			b.groupFrom = i + len(group)
 		// Do not retry these writes in smaller groups. Outside a transaction, each group is committed
 		// separately, and foreign keys are checked at each commit even with PRAGMA foreign_keys=OFF. A smaller
 		// group could thus violate a foreign key that the whole group satisfies.
@@ -227,6 +230,9 @@ func (b *batchRun) gather(
 		}
 		if st.Verb != syntax.VerbWrite {
 			return group, st, nil
+		}
+		if last := group[len(group)-1]; last != nil && (b.s.runsAlone(last) || b.s.runsAlone(st)) {
+			break
 		}
 		group = append(group, st)
 		size += len(st.SQL)

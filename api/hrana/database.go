@@ -173,10 +173,8 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 	empty := *out
 	return d.retry(ctx, func() (offset uint64, err error) {
 		*out = empty
-		var res record.SQLResult
-		if tx != "" {
-			res, offset, err = d.transaction(tx).Query(ctx, q, true)
-		} else if res, offset, err = d.DB.Query(ctx, q, d.level()); sqliteCode(err) == "SQLITE_TOOBIG" {
+		res, offset, err := d.collect(ctx, tx, q)
+		if tx == "" && sqliteCode(err) == "SQLITE_TOOBIG" {
 			// The result is too large for Query, so run the query again and stream its rows. Streaming is
 			// not the default, because a node allows only a few streaming queries at a time.
 			return d.stream(ctx, q, out)
@@ -191,6 +189,14 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 	})
 }
 
+// collect makes one attempt at a query, and returns all rows.
+func (d *database) collect(ctx context.Context, tx string, q record.SQLStatement) (record.SQLResult, uint64, error) {
+	if tx != "" {
+		return d.transaction(tx).Query(ctx, q, true)
+	}
+	return d.DB.Query(ctx, q, d.level())
+}
+
 func (d *database) stream(ctx context.Context, q record.SQLStatement, out *result) (offset uint64, err error) {
 	rows, err := d.DB.Rows(ctx, q.SQL, d.level())
 	if err != nil {
@@ -200,9 +206,13 @@ func (d *database) stream(ctx context.Context, q record.SQLStatement, out *resul
 	return rows.Offset, rows.Stream(ctx, q, out)
 }
 
-func (d *database) columns(ctx context.Context, sql string) (names, types []string, err error) {
+func (d *database) columns(ctx context.Context, tx, sql string) (names, types []string, err error) {
 	err = d.retry(ctx, func() (_ uint64, err error) {
-		names, types, err = d.DB.Columns(ctx, sql, d.level())
+		if tx != "" {
+			names, types, err = d.transaction(tx).Columns(ctx, sql)
+		} else {
+			names, types, err = d.DB.Columns(ctx, sql, d.level())
+		}
 		return 0, err
 	})
 	return names, types, err

@@ -23,10 +23,15 @@ type conn struct {
 }
 
 // connect starts a node, creates a table named t, and returns a stream to the node.
-func connect(t testing.TB) *conn {
+func connect(t testing.TB, changes ...func(*nodetest.Settings)) *conn {
 	t.Helper()
-	n := nodetest.Open(t, func(s *nodetest.Settings) { s.Dir, s.PeerAddress, s.SQL.Open = "", "", true })
-	c := &conn{Client: Client{DB: n.SQL, Principal: []byte("ann"), Log: slog.New(slog.NewTextHandler(t.Output(), nil))}, t: t, node: n}
+	n := nodetest.Open(t, func(s *nodetest.Settings) {
+		s.Dir, s.PeerAddress, s.SQL.Open = "", "", true
+		for _, change := range changes {
+			change(s)
+		}
+	})
+	c := &conn{Client: Client{DB: n.SQL, Keys: n.State, Principal: []byte("ann"), Log: slog.New(slog.NewTextHandler(t.Output(), nil))}, t: t, node: n}
 	c.must("CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT UNIQUE)")
 	return c.another()
 }

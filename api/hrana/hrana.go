@@ -4,13 +4,16 @@
 // requests. Nodes do not store streams. The state of a stream is encoded in the baton, a string
 // that each response gives to the client for its next request. Open transactions are replicated.
 //
-//	hrana.go      pipelines and cursors
-//	request.go    request types and their limits
-//	response.go   response types
-//	baton.go      the state of a stream
-//	batch.go      conditions, and several writes in one record
-//	stream.go     statements and transactions
-//	database.go   the calls of node.SQL, and their retries
+//	hrana.go        pipelines and cursors
+//	request.go      request types and their limits
+//	response.go     response types
+//	baton.go        the state of a stream
+//	batch.go        conditions, and several writes in one record
+//	stream.go       statements and transactions
+//	foreignkeys.go  PRAGMA foreign_keys, and its effect on writes and drops
+//	reminder.go     how the cluster remembers that pragma for other streams
+//	schema.go       the tables of the database, and which of them are parents
+//	database.go     the calls of node.SQL, and their retries
 package hrana
 
 import (
@@ -33,6 +36,8 @@ import (
 // database.
 type Client struct {
 	DB *node.SQL
+	// Keys stores the reminders of PRAGMA foreign_keys=OFF. The sender needs no permission for them.
+	Keys *node.State
 	// Principal identifies the client as the owner of the transactions that it begins.
 	Principal []byte
 	// ReadOnly is the error with which the client's writes are rejected, or nil if the client may write.
@@ -66,7 +71,8 @@ type Response struct {
 	Queries, Writes int    // the numbers of read and write statements that were run
 }
 
-// Pipeline runs the requests in the body of a pipeline. If it returns an error, none of them has had an effect.
+// Pipeline runs the requests in the body of a pipeline. If it returns an error other than fault.Timeout, none of them
+// has changed the database.
 func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	var p pipelineRequest
 	if err := parse(body, &p); err != nil {
@@ -87,6 +93,9 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 		} else {
 			results[i] = streamResult{Type: "ok", Response: res}
 		}
+	}
+	if err := s.saveReminder(ctx); err != nil {
+		return nil, err
 	}
 	buf, err := s.responseBuffer()
 	if err != nil {
@@ -111,6 +120,9 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 		return nil, err
 	}
 	res := s.batch(ctx, r.Batch.Steps)
+	if err := s.saveReminder(ctx); err != nil {
+		return nil, err
+	}
 	buf, err := s.responseBuffer()
 	if err != nil {
 		return nil, err
@@ -214,7 +226,7 @@ func (s *stream) describe(ctx context.Context, t text) (*description, error) {
 	}
 	switch class.Verb {
 	case syntax.VerbRead, syntax.VerbExplain, syntax.VerbWrite, syntax.VerbForeignKeys:
-		names, types, err := s.db.columns(ctx, sql)
+		names, types, err := s.columns(ctx, sql)
 		if err != nil {
 			return nil, err
 		}
@@ -225,4 +237,14 @@ func (s *stream) describe(ctx context.Context, t text) (*description, error) {
 	}
 	s.room -= len(appendJSON(nil, d))
 	return d, nil
+}
+
+// columns compiles sql. It does so within the open transaction only if that has written, and may thus have tables of its
+// own. Otherwise it would fix the transaction's snapshot early, and expose the first write to conflicts.
+func (s *stream) columns(ctx context.Context, sql string) (names, types []string, err error) {
+	if !s.Tx.Wrote {
+		return s.db.columns(ctx, "", sql)
+	}
+	names, types, err = s.db.columns(ctx, s.Tx.ID, sql)
+	return names, types, s.noteOutcome(err)
 }

@@ -17,7 +17,8 @@ import (
 // stream is a Hrana stream, the equivalent of an SQLite connection, for the duration of one request.
 type stream struct {
 	state
-	db database
+	db     database
+	memory memory
 	// resumed is the id of the transaction that was open when the request began, if any.
 	resumed string
 	// room is the number of bytes that may still be added to the response.
@@ -32,13 +33,14 @@ type statement struct {
 	record.SQLStatement
 	syntax.Class
 	wantRows bool
+	drops    tableSet // the table of a DROP TABLE, or nil
 }
 
 var (
-	foreignKeysOff = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=OFF")}
-
 	errCounters = refuse("last_insert_rowid() and changes() see only the writes of their own transaction: " +
 		"use a transaction, RETURNING, or the result of the write")
+	errAlterColumn = refuse(`ALTER COLUMN ... TO is an extension of libSQL that is not supported: rebuild the table, ` +
+		`or configure drizzle-kit with dialect: "sqlite" instead of "turso"`)
 	errTimedOut = fault.New(fault.RequestTimeout,
 		"the statement was not run: the request has taken too long (REQUEST_TIMEOUT_SECS)")
 )
@@ -82,6 +84,9 @@ func (s *stream) classify(ctx context.Context, t text) (sql string, class syntax
 	if sql, err = s.sql(t); err != nil {
 		return "", class, err
 	}
+	if syntax.RedefinesColumn(sql) {
+		return "", class, errAlterColumn
+	}
 	class, err = syntax.Classify(sql)
 	return sql, class, err
 }
@@ -102,7 +107,15 @@ func (s *stream) prepare(ctx context.Context, in *stmt) (*statement, error) {
 		return nil, err
 	}
 	bound, err := in.bind(sql)
-	return &statement{bound, class, in.wantsRows()}, err
+	if err != nil {
+		return nil, err
+	}
+	st := &statement{SQLStatement: bound, Class: class, wantRows: in.wantsRows()}
+	if table, drops := syntax.DroppedTable(sql); drops {
+		st.drops = newTableSet(table)
+		err = s.memory.load(ctx, &s.db)
+	}
+	return st, err
 }
 
 func (s *stream) execute(ctx context.Context, in *stmt) (*result, error) {
@@ -129,7 +142,7 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 		err = s.noteOutcome(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
 	case syntax.VerbForeignKeys:
 		on := record.SQLValue{Type: record.SQLInteger, Int: 1}
-		if s.ForeignKeysOff || s.Tx.ForeignKeysOff {
+		if s.keysAreOff() {
 			on.Int = 0
 		}
 		res.Head([]string{"foreign_keys"}, nil)
@@ -148,10 +161,7 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 func (s *stream) control(ctx context.Context, st *statement) error {
 	switch open := s.Tx.ID != ""; st.Verb {
 	case syntax.VerbSetForeignKeys:
-		if open {
-			return s.setForeignKeys(ctx, st)
-		}
-		s.ForeignKeysOff = !st.On
+		return s.setForeignKeys(ctx, st)
 	case syntax.VerbDeferForeignKeys:
 		if open { // Outside a transaction, the pragma would have no lasting effect.
 			_, err := s.exec(ctx, st.SQLStatement)
@@ -173,22 +183,6 @@ func (s *stream) control(ctx context.Context, st *statement) error {
 		return s.savepoint(ctx, st)
 	}
 	return nil
-}
-
-// setForeignKeys turns foreign keys on or off until the end of the transaction. SQLite itself ignores this
-// pragma inside a transaction, but migration tools send it there. If it were ignored, dropping a table
-// would delete the rows that refer to the table.
-func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
-	if s.ForeignKeysOff || s.Tx.ForeignKeysOff != st.On || s.db.ReadOnly != nil {
-		return nil //nolint:nilerr // a read-only client cannot drop tables, so it does not need the pragma
-	}
-	_, err := s.exec(ctx, st.SQLStatement)
-	if err == nil {
-		s.Tx.ForeignKeysOff = !st.On
-	} else if sqliteCode(err) == sqlite.ErrReadOnly.SQLiteCode {
-		return nil // The pragma does not matter in a read-only transaction.
-	}
-	return err
 }
 
 // noteOutcome records whether the last statement of the open transaction has failed. It returns err
@@ -249,6 +243,11 @@ func (s *stream) leave() { s.Tx, s.CountersLost = transaction{}, s.CountersLost 
 
 func (s *stream) close(ctx context.Context) {
 	s.closed = true
+	s.abandon(ctx)
+}
+
+// abandon rolls back the open transaction, if there is one.
+func (s *stream) abandon(ctx context.Context) {
 	if s.Tx.ID != "" {
 		_ = s.rollback(ctx)
 	}
@@ -301,11 +300,7 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 	if statements[0].ReadsCounters && s.CountersLost {
 		return nil, errCounters
 	}
-	texts := make([]record.SQLStatement, len(statements))
-	for i, st := range statements {
-		texts[i] = st.SQLStatement
-	}
-	done, err := s.exec(ctx, texts...)
+	done, err := s.execProtected(ctx, statements)
 	if err != nil {
 		return nil, err
 	}
@@ -325,29 +320,4 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 		results[i], s.room = res, res.room
 	}
 	return results, nil
-}
-
-// exec calls database.exec after checking that the client may write, and applies the stream's foreign key
-// setting.
-func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([]record.SQLResult, error) {
-	switch {
-	case s.db.ReadOnly != nil:
-		return nil, s.db.ReadOnly
-	case !s.ForeignKeysOff || s.Tx.ForeignKeysOff:
-	case s.Tx.ID == "":
-		results, err := s.db.exec(ctx, "", slices.Concat([]record.SQLStatement{foreignKeysOff}, statements)...)
-		if err != nil {
-			return nil, err
-		}
-		return results[1:], nil
-	default:
-		// This is the transaction's first write, so turn foreign keys off now. Sending the pragma at BEGIN
-		// would have taken the write lock too early.
-		if _, err := s.db.exec(ctx, s.Tx.ID, foreignKeysOff); s.noteOutcome(err) != nil {
-			return nil, err
-		}
-		s.Tx.ForeignKeysOff = true
-	}
-	results, err := s.db.exec(ctx, s.Tx.ID, statements...)
-	return results, s.noteOutcome(err)
 }

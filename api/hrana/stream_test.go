@@ -2,6 +2,7 @@ package hrana
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -146,4 +147,36 @@ func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 	if !fault.Is(err, fault.Timeout) {
 		t.Error(err)
 	}
+}
+
+func TestDescribeInTransaction(t *testing.T) {
+	c := connect(t)
+	describe := func(sql string) object { return object{"type": "describe", "sql": sql} }
+	c.must("BEGIN")
+	c.want(describe("SELECT * FROM t"), "")
+	c.another().must("INSERT INTO t DEFAULT VALUES") // This would conflict with a transaction that has read.
+	c.must("CREATE TABLE b (v TEXT)", "CREATE TEMP TABLE tmp (v TEXT)", "DROP TABLE t")
+	for _, sql := range []string{"INSERT INTO b VALUES (?) RETURNING v", "SELECT * FROM b", "SELECT * FROM tmp"} {
+		r := c.send(describe(sql))[0]
+		if !strings.Contains(string(r.Response.Result), `"cols":[{"name":"v","decltype":"TEXT"}]`) {
+			t.Errorf("%s: %s, %v", sql, r.Response.Result, r.Error)
+		}
+	}
+	for _, sql := range []string{"DROP TABLE b", "ALTER TABLE b RENAME TO t", "CREATE INDEX i ON b (v)", "ALTER TABLE b ADD w CHECK (w)"} {
+		c.want(describe(sql), "")
+	}
+	for _, sql := range []string{"SELECT * FROM t", "SELECT * FROM _kissvdb", "PRAGMA writable_schema=ON"} {
+		c.want(describe(sql), "SQLITE_ERROR")
+	}
+	c.must("COMMIT")
+	c.want("SELECT count(*) FROM b", "0")
+}
+
+func TestAlterColumn(t *testing.T) {
+	c := connect(t)
+	r := c.send(execute("ALTER TABLE `t` ALTER COLUMN \"v\" TO \"v\" text DEFAULT 7"))[0]
+	if r.Error == nil || !strings.Contains(r.Error.Message, `dialect: "sqlite"`) {
+		t.Errorf("the error is %v", r.Error)
+	}
+	c.must("ALTER TABLE t RENAME COLUMN v TO w")
 }

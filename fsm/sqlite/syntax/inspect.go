@@ -106,6 +106,21 @@ func RenamedTo(sql string) (name string, ok bool) {
 	return l.tableName(), true
 }
 
+// RedefinesColumn reports whether a statement is ALTER TABLE ... ALTER COLUMN ... TO, which only libSQL has.
+func RedefinesColumn(sql string) bool {
+	l := lexer{text: sql}
+	if !l.accept("ALTER", "TABLE") {
+		return false
+	}
+	l.tableName()
+	if !l.accept("ALTER") {
+		return false
+	}
+	l.accept("COLUMN")
+	l.name()
+	return l.accept("TO")
+}
+
 // FoldName converts the ASCII letters in name to lower case. This matches SQLite, which ignores case in
 // names only for ASCII letters.
 func FoldName(name string) string {

@@ -1,0 +1,235 @@
+package hrana
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// PRAGMA foreign_keys=OFF affects all writes of its own stream or transaction. On the other streams of its credential,
+// it affects only DROP TABLE; see reminder, and docs/decisions/0061-libsql-rebuilds.md.
+
+var (
+	foreignKeysOn        = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=ON")}
+	foreignKeysOff       = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=OFF")}
+	foreignKeysUnchecked = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=UNCHECKED")}
+)
+
+// violation is the code of a write that would leave rows without their parent.
+const violation = "SQLITE_CONSTRAINT_FOREIGNKEY"
+
+// maxForgetWait is how long PRAGMA foreign_keys=ON waits for the reminder. The pragma also succeeds without a quorum.
+const maxForgetWait = time.Second
+
+// keysAreOff reports whether the stream or its transaction has turned foreign keys off.
+func (st *state) keysAreOff() bool { return st.ForeignKeysOff || st.Tx.ForeignKeysOff }
+
+// setForeignKeys runs PRAGMA foreign_keys with a value. SQLite ignores this pragma inside a transaction, but migration
+// tools send it there, so it holds until the end of the transaction unless the stream has turned foreign keys off.
+func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
+	switch {
+	case s.Tx.ID == "":
+		s.ForeignKeysOff = !st.On
+	case s.ForeignKeysOff:
+		return nil
+	default:
+		if err := s.switchKeys(ctx, st.SQLStatement, st.On); err != nil {
+			return err
+		}
+	}
+	if st.On {
+		s.forget(ctx)
+	} else if s.db.ReadOnly == nil {
+		return s.remember(ctx)
+	}
+	return nil
+}
+
+// switchKeys runs pragma, which turns foreign keys on or off, in the open transaction.
+func (s *stream) switchKeys(ctx context.Context, pragma record.SQLStatement, on bool) error {
+	if s.Tx.ForeignKeysOff != on || s.db.ReadOnly != nil {
+		return nil //nolint:nilerr // a read-only client cannot drop tables, so it does not need the pragma
+	}
+	_, err := s.db.exec(ctx, s.Tx.ID, pragma)
+	if s.noteOutcome(err) == nil {
+		s.Tx.ForeignKeysOff = !on
+	} else if sqliteCode(err) == sqlite.ErrReadOnly.SQLiteCode {
+		return nil // The pragma does not matter in a read-only transaction.
+	}
+	return err
+}
+
+func (s *stream) remember(ctx context.Context) error {
+	if err := s.memory.load(ctx, &s.db); err != nil {
+		return err
+	}
+	now, err := s.db.schema(ctx, s.Tx.ID)
+	if s.noteOutcome(err) == nil {
+		s.memory.turnOff(now, s.Tx.ID != "")
+	}
+	return err
+}
+
+func (s *stream) forget(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxForgetWait)
+	defer cancel()
+	if s.memory.load(ctx, &s.db) == nil {
+		s.memory.turnOn(s.Tx.ID != "")
+	}
+}
+
+// saveReminder is called at the end of a request. If it fails, the whole request must fail, because a client that took
+// its pragma for accepted would go on to drop tables.
+func (s *stream) saveReminder(ctx context.Context) error {
+	err := s.memory.save(ctx, &s.db)
+	if err == nil {
+		return nil
+	}
+	s.close(ctx)
+	const failed = "the cluster cannot remember PRAGMA foreign_keys=OFF"
+	if s.db.wrote || s.resumed != "" {
+		return fault.New(fault.Timeout, "%s, but other statements may have taken effect: %v", failed, err)
+	}
+	return fault.New(fault.CodeOf(err), "%s: %v", failed, err)
+}
+
+// exec runs statements atomically after checking that the client may write, and applies the stream's foreign key
+// setting.
+func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([]record.SQLResult, error) {
+	switch {
+	case s.db.ReadOnly != nil:
+		return nil, s.db.ReadOnly
+	case !s.ForeignKeysOff:
+	case s.Tx.ID == "":
+		return s.execAfter(ctx, foreignKeysOff, statements...)
+	default:
+		// Sending the pragma at BEGIN would have taken the write lock too early.
+		if err := s.switchKeys(ctx, foreignKeysOff, false); err != nil {
+			return nil, err
+		}
+	}
+	results, err := s.db.exec(ctx, s.Tx.ID, statements...)
+	return results, s.noteOutcome(err)
+}
+
+// execAfter runs a pragma and statements as one record, outside a transaction. It returns the statements' results.
+func (s *stream) execAfter(
+	ctx context.Context, pragma record.SQLStatement, statements ...record.SQLStatement,
+) ([]record.SQLResult, error) {
+	results, err := s.db.exec(ctx, "", slices.Concat([]record.SQLStatement{pragma}, statements)...)
+	if err != nil {
+		return nil, err
+	}
+	return results[1:], nil
+}
+
+// runsAlone reports whether st is a drop that needs another foreign key setting than the statements around it.
+func (s *stream) runsAlone(st *statement) bool {
+	return st.drops != nil && s.memory.current != nil && !s.keysAreOff()
+}
+
+// execProtected is like exec, but applies the credential's reminder to the drops in group. A statement for which
+// runsAlone is true must be the only one.
+func (s *stream) execProtected(ctx context.Context, group []*statement) (results []record.SQLResult, err error) {
+	texts := make([]record.SQLStatement, len(group))
+	var dropped tableSet
+	for i, st := range group {
+		texts[i] = st.SQLStatement
+		dropped = append(dropped, st.drops...)
+	}
+	slices.Sort(dropped)
+	switch {
+	case dropped == nil || s.memory.current == nil:
+		return s.exec(ctx, texts...)
+	case s.Tx.ID == "" && len(group) == 1:
+		return s.dropAndCommit(ctx, group[0])
+	case s.keysAreOff():
+		results, err = s.exec(ctx, texts...)
+	default:
+		results, err = s.dropInTransaction(ctx, group[0])
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The drops have succeeded even if this query fails. The reminder then stays unused.
+	if now, err := s.db.schema(ctx, s.Tx.ID); s.noteOutcome(err) == nil {
+		s.memory.noteDrops(dropped, now)
+	}
+	return results, nil
+}
+
+// dropInTransaction runs a drop with foreign keys off. The commit is refused if the children then still lack their
+// parent. The pragmas are steps of their own, because a step that changes the setting and fails ends the transaction.
+func (s *stream) dropInTransaction(ctx context.Context, drop *statement) ([]record.SQLResult, error) {
+	if err := s.switchKeys(ctx, foreignKeysOff, false); err != nil {
+		return nil, err
+	}
+	results, err := s.exec(ctx, drop.SQLStatement)
+	switchErr := s.switchKeys(ctx, foreignKeysOn, true)
+	return results, s.noteOutcome(cmp.Or(err, switchErr))
+}
+
+// dropAndCommit runs a drop outside a transaction, with foreign keys off. The schema decides only whether the drop may
+// leave orphans, so no row is deleted if the schema changes before the drop has the write lock.
+func (s *stream) dropAndCommit(ctx context.Context, drop *statement) ([]record.SQLResult, error) {
+	now, err := s.db.schema(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	isParent := drop.drops.overlaps(now.parents)
+	pragma := foreignKeysOff
+	if isParent && now.hasCreated(s.memory.current, drop.drops) {
+		pragma = foreignKeysUnchecked // The children lack their parent until the new table takes its name.
+	}
+	results, err := s.execAfter(ctx, pragma, drop.SQLStatement)
+	switch f, refused := refusal(err); {
+	case refused && f.SQLiteCode == violation:
+		advised := *f
+		advised.Message += ": after PRAGMA foreign_keys=OFF, create a table's replacement before you drop it; " +
+			"to drop it for good, first drop or delete what refers to it"
+		return nil, &advised
+	case refused && !isParent:
+		// The check of all foreign keys may have failed for reasons that do not concern this table.
+		results, err = s.dropUnlessParent(ctx, drop, err)
+	}
+	if err == nil {
+		s.memory.noteDrops(drop.drops, now)
+	}
+	return results, err
+}
+
+// dropUnlessParent runs a drop with foreign keys on, or returns refusal if another table refers to the dropped one. It
+// holds the write lock from that check to the drop.
+func (s *stream) dropUnlessParent(ctx context.Context, drop *statement, refusal error) ([]record.SQLResult, error) {
+	if err := s.begin(ctx, record.SQLImmediate); err != nil {
+		return nil, err
+	}
+	defer s.abandon(ctx)
+	now, err := s.db.schema(ctx, s.Tx.ID)
+	if err != nil || drop.drops.overlaps(now.parents) {
+		return nil, cmp.Or(err, refusal)
+	}
+	results, err := s.db.exec(ctx, s.Tx.ID, drop.SQLStatement)
+	if err != nil {
+		return nil, err
+	}
+	return results, s.commit(ctx)
+}
+
+// endsWithinRebuild reports whether group drops a table, and does not go on to rename another table to its name.
+func endsWithinRebuild(group []*statement) bool {
+	var missing tableSet
+	for _, st := range group {
+		missing = append(missing, st.drops...)
+		if name, renames := syntax.RenamedTo(string(st.SQL)); renames {
+			missing = missing.without(newTableSet(name))
+		}
+	}
+	return len(missing) > 0
+}

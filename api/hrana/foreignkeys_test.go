@@ -1,0 +1,216 @@
+package hrana
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/nodetest"
+)
+
+// The statements of a rebuild of the table t.
+const (
+	off      = "PRAGMA foreign_keys=OFF;"
+	on       = "PRAGMA foreign_keys=ON;"
+	create   = "CREATE TABLE new (id INTEGER PRIMARY KEY, v); INSERT INTO new SELECT * FROM t;"
+	drop     = `DROP TABLE main."T";`
+	rename   = "ALTER TABLE new RENAME TO t;"
+	rebuild  = create + drop + rename
+	children = "SELECT count(id) FROM child"
+)
+
+func split(script string) []string { return strings.Split(strings.TrimSuffix(script, ";"), ";") }
+
+func sequence(script string) object { return object{"type": "sequence", "sql": script} }
+
+// family replaces all tables with t and a child that has the given action. It returns a stream of a new credential.
+func (c *conn) family(t *testing.T, action string) *conn {
+	t.Helper()
+	c = c.another()
+	c.t, c.Principal = t, []byte(t.Name())
+	c.want(sequence(`DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS new; DROP TABLE IF EXISTS old; DROP TABLE IF EXISTS t;
+		CREATE TABLE t (id INTEGER PRIMARY KEY, v); CREATE TABLE child (id REFERENCES t ON DELETE `+action+`);
+		INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1)`), "")
+	return c
+}
+
+// apart runs each statement of a script on a stream of its own.
+func (c *conn) apart(script string) {
+	c.t.Helper()
+	for _, sql := range split(script) {
+		c.another().must(sql)
+	}
+}
+
+func (c *conn) wantRemembered(want bool) {
+	c.t.Helper()
+	item, _, err := c.Keys.Get(c.t.Context(), string(c.reminderKey()), node.Read{})
+	if (err == nil) != want {
+		c.t.Fatalf("the reminder should exist: %v; reading it gives the error %v", want, err)
+	}
+	if want && time.Until(time.UnixMilli(int64(item.ExpiresAt))).Round(10*time.Minute) != time.Hour {
+		c.t.Errorf("the reminder expires at %d", item.ExpiresAt)
+	}
+}
+
+func TestRebuildKeepsChildren(t *testing.T) {
+	t.Parallel()
+	ways := map[string]func(c *conn){
+		"streams":     func(c *conn) { c.apart(off + rebuild) },
+		"twice":       func(c *conn) { c.apart(off + rebuild + rebuild) },
+		"one stream":  func(c *conn) { c.must(split(off + rebuild)...) },
+		"sequence":    func(c *conn) { c.apart(off); c.want(sequence(rebuild), "") },
+		"cut":         func(c *conn) { c.want(sequence(off+create+drop), ""); c.apart(rename) },
+		"query":       func(c *conn) { c.want(sequence(off+create+drop+"SELECT 1;"+rename+on), "") },
+		"batch":       func(c *conn) { c.apart(off); c.wantBatch(atomic(split(rebuild)...), "||||||-") },
+		"batch of 1":  func(c *conn) { c.apart(off + create); c.wantBatch(atomic(drop), "|||-"); c.apart(rename) },
+		"ON ignored":  func(c *conn) { c.apart(off); c.must(split("BEGIN;" + off + rebuild + on + rebuild + "COMMIT")...) },
+		"OFF in tx":   func(c *conn) { c.must("BEGIN", off, "COMMIT"); c.apart(rebuild) },
+		"others ON":   func(c *conn) { c.apart(off + "DROP TABLE IF EXISTS new;" + on + create + on + drop + on + rename) },
+		"others OFF":  func(c *conn) { c.apart(off + create + off + drop + rename) },
+		"others both": func(c *conn) { c.apart(off + create); c.want(sequence(off+on), ""); c.apart(drop + rename) },
+		"leftover":    func(c *conn) { c.apart(create + off + "DROP TABLE new;" + rebuild) },
+		"self":        func(c *conn) { c.apart(off + strings.Replace(rebuild, " v)", " v REFERENCES t ON DELETE CASCADE)", 1)) },
+		"cursor": func(c *conn) {
+			for _, sql := range split(off + rebuild) {
+				body, _ := json.Marshal(object{"batch": object{"steps": chain(sql)}})
+				if res, err := c.Cursor(c.t.Context(), body); err != nil || strings.Contains(string(res.Body), "error") {
+					c.t.Fatalf("%s: %v", sql, err)
+				}
+			}
+		},
+	}
+	shared := connect(t)
+	for name, way := range ways {
+		for _, action := range []string{"CASCADE", "SET NULL", "RESTRICT", "NO ACTION DEFERRABLE INITIALLY DEFERRED"} {
+			t.Run(name+"/"+action, func(t *testing.T) {
+				c := shared.family(t, action)
+				way(c)
+				c.want("SELECT count(*) FROM child JOIN t USING (id)", "1")
+				c.apart(on)
+				c.wantRemembered(false)
+			})
+		}
+	}
+}
+
+func TestDropAfterPragma(t *testing.T) {
+	const aside = "ALTER TABLE t RENAME TO old;"
+	shared := connect(t)
+	for name, test := range map[string]struct{ before, last, outcome, children string }{
+		"no pragma":     {on + create, drop, "", "0"},
+		"forgotten":     {off + rebuild + on, drop, "", "0"},
+		"delete":        {off + create, "DELETE FROM t", "", "0"},
+		"insert":        {off + rebuild, "INSERT INTO child VALUES (2)", violation, "1"},
+		"for good":      {off, drop, violation, "1"},
+		"odd text":      {off, "; /**/ drop table if exists 't'", violation, "1"},
+		"early ON":      {off + on, drop, violation, "1"},
+		"early table":   {create + off, drop, violation, "1"},
+		"no new table":  {off + "CREATE TABLE IF NOT EXISTS t (a)", drop, violation, "1"},
+		"next pragma":   {off + rebuild + off + on, drop, violation, "1"},
+		"no references": {off + "UPDATE child SET id = NULL", drop, "", "0"},
+		"renamed":       {off + aside, "DROP TABLE old", violation, "1"},
+		"renamed first": {off + aside + "CREATE TABLE t AS SELECT * FROM old", "DROP TABLE old", "", "1"},
+		"missing":       {off, "DROP TABLE absent", "SQLITE_ERROR", "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := shared.family(t, "CASCADE")
+			c.apart(test.before)
+			c.want(test.last, test.outcome)
+			c.want(children, test.children)
+			c.wantAutocommit(true)
+		})
+	}
+}
+
+// TestDropBesideInvalidKey checks that a foreign key which SQLite cannot check does not prevent unrelated drops.
+func TestDropBesideInvalidKey(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	c.apart("CREATE TABLE invalid (a REFERENCES child (id)); CREATE TABLE other (a);" + off + "DROP TABLE other")
+	c.want("SELECT * FROM other", "SQLITE_ERROR")
+}
+
+func TestRememberedPragmaInTransaction(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	c.apart(off)
+	c.wantBatch(atomic(drop), "||"+violation+"|")
+	c.want(children, "1")
+
+	c.must("BEGIN")
+	c.want("DROP TABLE absent", "SQLITE_ERROR")
+	c.must(split(rebuild)...)
+	c.want(children, "1")
+	c.must("DELETE FROM t", "COMMIT")
+	c.want(children, "0")
+}
+
+// TestWholeRebuildIsChecked checks that a rebuild within one record cannot leave orphans, also after an unchecked drop.
+func TestWholeRebuildIsChecked(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	c.apart(off + rebuild + on)
+	c.want(sequence(off+create+"DELETE FROM new;"+drop+rename+on), violation)
+	c.want("SELECT count(*) FROM t", "1")
+}
+
+// TestDropWaitsForNewChild creates the first child of a table while its drop waits for the write lock.
+func TestDropWaitsForNewChild(t *testing.T) {
+	c := connect(t)
+	c.apart(off)
+	c.must("BEGIN", "CREATE TABLE child (id REFERENCES t ON DELETE CASCADE)", "INSERT INTO t VALUES (1, 1)", "INSERT INTO child VALUES (1)")
+	var dropper sync.WaitGroup
+	defer dropper.Wait()
+	dropper.Go(func() { c.another().want(drop, violation) })
+	testenv.WaitFor(t, func() error {
+		if c.DB.Transactions().Waiting == 0 {
+			return errors.New("the drop does not wait")
+		}
+		return nil
+	})
+	c.must("COMMIT")
+}
+
+func TestPragmasThatWriteNothing(t *testing.T) {
+	c := connect(t)
+	start := c.node.Offset()
+	c.send(execute(on), execute(off), execute(on))
+	reader := c.another()
+	reader.ReadOnly = fault.New(fault.Forbidden, "read only")
+	reader.must(off)
+	c.wantRemembered(false)
+	c.apart(strings.Repeat(off+on, 5))
+	c.wantRemembered(true)
+	if writes := c.node.Offset() - start; writes != 1 {
+		t.Errorf("the pragmas have caused %d writes, want 1", writes)
+	}
+}
+
+func TestPragmaWithFullMemory(t *testing.T) {
+	t.Parallel()
+	c := connect(t, func(s *nodetest.Settings) { s.Memory = func() (uint64, uint64) { return 0, 10 << 20 } })
+	c = c.family(t, "CASCADE")
+	c.apart(off + rebuild)
+	c.wantRemembered(true)
+	if _, err := c.Keys.Put(t.Context(), nodetest.Put("large", strings.Repeat("1", 7<<20)), nil); err != nil {
+		t.Fatal(err)
+	}
+	testenv.WaitFor(t, func() error {
+		if _, err := c.Keys.Put(t.Context(), nodetest.Put("k", "1"), nil); err == nil {
+			return errors.New("the node accepts writes")
+		}
+		return nil
+	})
+	c.apart(off + "DROP TABLE child")
+	c.must("BEGIN", drop, "COMMIT")
+
+	c.Principal = []byte("bob")
+	body, _ := json.Marshal(object{"requests": []any{execute(off)}})
+	if _, err := c.Pipeline(t.Context(), body); !fault.Is(err, fault.InsufficientStorage) {
+		t.Errorf("a pragma that is not remembered has the error %v", err)
+	}
+}

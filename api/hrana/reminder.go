@@ -1,0 +1,172 @@
+package hrana
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+const (
+	// reminderPrefix begins the keys of reminders. access.IsBookkeeping recognizes these keys.
+	reminderPrefix = "_kissvdb.libsql:"
+	// reminderLife is how long the cluster remembers the pragma.
+	reminderLife = time.Hour
+	// renewalPause is how long a repeated pragma causes no write. Some clients send it on every connection.
+	renewalPause = time.Minute
+)
+
+// A reminder records that a credential has sent PRAGMA foreign_keys=OFF. It is stored in a key, because the statements
+// for which the pragma is meant may arrive on other streams and nodes. A reminder is replaced, never modified.
+type reminder struct {
+	// Tables holds the tables that existed at the pragma, and that the credential has not dropped since.
+	Tables tableSet `json:"tables"`
+	// Lasting is true if the pragma was sent outside a transaction. As in SQLite, no transaction can then revoke it.
+	Lasting bool `json:"lasting"`
+	// Used is true once the reminder has protected the drop of a parent table.
+	Used bool `json:"used"`
+}
+
+// memory is one request's view of its credential's reminder. The request loads the reminder when a statement needs it,
+// and saves it at the end, so a pragma that the same request revokes causes no write.
+type memory struct {
+	current *reminder // nil if there is no reminder
+	// fresh is true if this request has sent the pragma and has not revoked it. earlier is the reminder before that.
+	fresh   bool
+	earlier *reminder
+
+	// The other fields describe the key as the request has found it. stored is nil if there was no key.
+	loaded   bool
+	stored   []byte
+	revision uint64
+	expires  time.Time
+}
+
+// turnOff notes PRAGMA foreign_keys=OFF.
+func (m *memory) turnOff(now *schema, inTx bool) {
+	next := &reminder{Tables: now.tables, Lasting: !inTx}
+	if r := m.current; r != nil {
+		next.Lasting = next.Lasting || r.Lasting
+		// Another connection may repeat the pragma in the middle of a rebuild, whose new table must remain new. No table
+		// refers to that one yet, so a list that lacks a parent is left over from earlier work.
+		if created := now.tables.without(r.Tables); !created.overlaps(now.parents) {
+			next.Tables = now.tables.without(created)
+		}
+	}
+	if !m.fresh {
+		m.earlier = m.current
+	}
+	m.current, m.fresh = next, true
+}
+
+// turnOn notes PRAGMA foreign_keys=ON. It keeps an unused reminder of an earlier request, because many applications
+// send this pragma on every connection, also while a migration runs.
+func (m *memory) turnOn(inTx bool) {
+	if m.current == nil || inTx && m.current.Lasting {
+		return
+	}
+	if m.fresh && !m.current.Used {
+		m.current = m.earlier
+	}
+	m.fresh = false
+	if m.current != nil && m.current.Used {
+		m.current = nil
+	}
+}
+
+// noteDrops notes that tables have been dropped under the current reminder.
+func (m *memory) noteDrops(dropped tableSet, now *schema) {
+	next := *m.current
+	next.Tables = next.Tables.without(dropped)
+	next.Used = next.Used || dropped.overlaps(now.parents)
+	m.current = &next
+}
+
+// reminderKey returns the key of the client's reminder. A token's principal is a hash of its claims, but that of an API
+// key is a hash of the secret, against which a reader of the name could test guesses.
+func (c Client) reminderKey() []byte {
+	if c.Trusted {
+		return []byte(reminderPrefix + "key")
+	}
+	return hex.AppendEncode([]byte(reminderPrefix), c.Principal)
+}
+
+// load reads the reminder, unless the request has done so already. A client that cannot write has none.
+func (m *memory) load(ctx context.Context, d *database) error {
+	if m.loaded || d.ReadOnly != nil {
+		return nil //nolint:nilerr // ReadOnly concerns only writes
+	}
+	err := d.retry(ctx, func() (uint64, error) {
+		item, offset, err := d.Keys.Get(ctx, string(d.reminderKey()), node.Read{Linearizable: true})
+		if err == nil {
+			m.stored, m.revision, m.expires = []byte(item.Value()), item.Revision, time.UnixMilli(int64(item.ExpiresAt))
+		}
+		return offset, err
+	})
+	switch {
+	case err == nil:
+		m.current = &reminder{}
+		_ = json.Unmarshal(m.stored, m.current) // Whatever an administrator has put there, the key protects rows.
+	case !fault.Is(err, fault.NotFound):
+		return err
+	}
+	m.loaded = true
+	return nil
+}
+
+// save stores what the request has changed. It continues even if ctx has ended, and fails only if a pragma is not
+// remembered. If another change is lost, for example to a concurrent pragma, drops merely stay protected for longer.
+func (m *memory) save(ctx context.Context, d *database) error {
+	change := m.change(d)
+	if change == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DefaultSQLTimeout)
+	defer cancel()
+	err := d.retry(ctx, func() (uint64, error) {
+		res, err := change(ctx)
+		return res.Offset, err
+	})
+	if m.fresh {
+		return err
+	}
+	return nil
+}
+
+// change returns the write that brings the key up to date, or nil if none is needed. The write may be repeated.
+func (m *memory) change(d *database) func(context.Context) (record.Result, error) {
+	if m.current == nil && m.stored == nil {
+		return nil
+	}
+	key, revision := d.reminderKey(), record.Some(m.revision)
+	if m.current == nil {
+		return func(ctx context.Context) (record.Result, error) {
+			return d.Keys.Delete(ctx, record.StateDelete{Key: key, IfRevision: revision}, nil)
+		}
+	}
+	put := record.StatePut{Key: key, Value: appendJSON(nil, m.current)}
+	unchanged := bytes.Equal(put.Value, m.stored)
+	recent := (reminderLife - time.Until(m.expires)).Abs() < renewalPause
+	switch {
+	case unchanged && (recent || !m.fresh):
+		return nil
+	case m.fresh:
+		put.TTL = record.Some(uint64(reminderLife.Milliseconds()))
+	default:
+		put.KeepTTL, put.IfRevision = true, revision
+	}
+	return func(ctx context.Context) (record.Result, error) {
+		res, err := d.Keys.Put(ctx, put, nil)
+		if m.fresh && m.stored != nil && fault.Is(err, fault.InsufficientStorage) {
+			// A full cluster still renews keys, so a client that sends the pragma on every connection can still read.
+			return d.Keys.Touch(ctx, record.StateTouch{Key: key, TTL: put.TTL.Value}, nil)
+		}
+		return res, err
+	}
+}
