@@ -267,4 +267,12 @@ var storeMutations = []mutation{
 		new:    `isReadable(name) && value == ""`,
 		by:     test("fsm/sqlite", "TestLaneQuerySetsNoPragma"), says: "want a refusal",
 	},
+	{
+		name:   "forgotten-pragma",
+		breaks: "a rebuild over libSQL keeps the child rows while other connections turn foreign keys on",
+		file:   "api/hrana/reminder.go",
+		old:    "m.current != nil && m.current.Used",
+		new:    "m.current != nil",
+		by:     test("api/hrana", "TestRebuildKeepsChildren"), says: `got "0", want "1"`,
+	},
 }
