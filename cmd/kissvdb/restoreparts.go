@@ -107,12 +107,12 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: the same command continues the restore")
-	case err != nil:
+	case endedEarly(err):
 		return optionError(err)
 	case c.DryRun:
-		err = out.Note(all, "Nothing was written. The backup was read up to %s.%s", moment, differences)
+		err = errors.Join(err, out.Note(all, "Nothing was written. The backup was read up to %s.%s", moment, differences))
 	default:
-		err = out.Note(all, "Restored from %s.%s", moment, differences)
+		err = errors.Join(err, out.Note(all, "Restored from %s.%s", moment, differences))
 	}
 	if rejected > 0 {
 		err = errors.Join(err, fmt.Errorf("the cluster has rejected %d of the items", rejected))

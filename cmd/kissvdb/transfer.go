@@ -46,11 +46,17 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format,
 		Dialect: c.Dialect, Plain: c.Plain, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
-	if err != nil || c.Output == "-" {
+	if endedEarly(err) || c.Output == "-" {
 		return optionError(err)
 	}
-	_, err = fmt.Fprintf(p.Stdout, "%s: %s\n", c.Output, results.Count(rows, unit(c.From)))
-	return err
+	_, printErr := fmt.Fprintf(p.Stdout, "%s: %s\n", c.Output, results.Count(rows, unit(c.From)))
+	return errors.Join(err, printErr)
+}
+
+// endedEarly reports whether err has kept a transfer from copying all that can be copied.
+func endedEarly(err error) bool {
+	var incomplete *transfer.IncompleteError
+	return err != nil && !errors.As(err, &incomplete)
 }
 
 // importCommand loads the contents of a file into a running cluster.
@@ -111,7 +117,7 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 		SkipExisting: c.SkipExisting, KeepOrphans: c.KeepOrphans,
 		Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
-	if err != nil && done.Written == 0 {
+	if endedEarly(err) && done.Written == 0 {
 		return optionError(err)
 	}
 	what := unit(c.Into)
@@ -122,9 +128,9 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	summary += andCount(done.Skipped, "skipped") +
 		andCount(done.Replaced, "replaced by a later row with the same id") +
 		andCount(done.Expired, "had expired")
-	if err == nil && done.Rejected > 0 {
+	if !endedEarly(err) && done.Rejected > 0 {
 		total := done.Rejected + done.Written + done.Replaced + done.Expired + done.Skipped
-		err = fmt.Errorf("rejected %d of %s", done.Rejected, results.Count(total, what))
+		err = errors.Join(err, fmt.Errorf("rejected %d of %s", done.Rejected, results.Count(total, what)))
 	}
 	_, printErr := fmt.Fprintln(p.Stdout, summary)
 	return errors.Join(err, printErr)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -31,17 +30,15 @@ func (obj *schemaObject) nameInFile() string { return cmp.Or(obj.source, obj.nam
 
 // A schemaTable is a table whose rows are copied.
 type schemaTable struct {
-	name    string
-	columns []string // writable columns
-	parents []string // tables that its foreign keys reference
+	name     string
+	columns  []string // writable columns
+	parents  []string // tables that its foreign keys reference
+	fullText fullText
 
 	positional bool // whether an INSERT may omit the column list
+	// withoutRowid is the same table without its first column, if addRowid has put the rowid there.
+	withoutRowid *schemaTable
 }
-
-var (
-	virtualTable  = regexp.MustCompile(`(?is)^\s*CREATE\s+VIRTUAL\s+TABLE.*?\bUSING\s+(\w+)`)
-	contentOption = regexp.MustCompile(`(?i)\bcontent\s*=\s*('[^']*'|"[^"]*"|[^\s,)]+)`)
-)
 
 const (
 	internalTable = syntax.StoreTable // KissVDB's own table, which the API hides
@@ -51,11 +48,13 @@ const (
 // listSchema returns the objects in sqlite_schema that satisfy the given SQL condition, in order of creation.
 // It leaves schemaObject.table nil.
 func listSchema(ctx context.Context, db database, where string) (objects []schemaObject, err error) {
-	query := "SELECT type, name, sql, tbl_name FROM sqlite_schema" +
-		" WHERE sql NOT NULL AND name <> '" + internalTable + "'" +
-		" AND (type <> 'table'" +
-		" OR name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow'))" +
-		" AND " + where + " ORDER BY rowid"
+	// The last column is NULL unless SQLite takes the object for a shadow table. If its suffix has the length of
+	// "_content" and "_docsize", the column holds the definition of the virtual table.
+	query := "SELECT type, name, sql, tbl_name, CASE WHEN type = 'table'" +
+		" AND name IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow')" +
+		" THEN coalesce((SELECT sql FROM sqlite_schema WHERE type = 'table'" +
+		" AND name = substr(s.name, 1, length(s.name) - length('_content')) COLLATE NOCASE), '') END" +
+		" FROM sqlite_schema s WHERE sql NOT NULL AND name <> '" + internalTable + "' AND " + where + " ORDER BY rowid"
 	for r, err := range db.query(ctx, query) {
 		if err != nil {
 			return nil, err
@@ -64,6 +63,11 @@ func listSchema(ctx context.Context, db database, where string) (objects []schem
 			return nil, fmt.Errorf("the definition of %s is not UTF-8", clip(r[1]))
 		}
 		obj := schemaObject{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2]), owner: unquote(r[3])}
+		obj.sql = withoutFinalComment(obj.sql)
+		isSuffix := func(suffix string) bool { return strings.HasSuffix(foldName(obj.name), suffix) }
+		if r[4].Kind() == '"' && !slices.ContainsFunc(parseVirtual(unquote(r[4])).unusedShadows(), isSuffix) {
+			continue
+		}
 		// Skip the internal objects that SQLite creates itself, except for sqlite_sequence, whose rows must
 		// be copied.
 		if !strings.HasPrefix(obj.name, "sqlite_") || obj.name == sequenceTable {
@@ -96,6 +100,9 @@ func readSchema(ctx context.Context, db database, only ...string) ([]schemaObjec
 		if err := objects[i].table.describe(ctx, db, objects[i].sql); err != nil {
 			return nil, err
 		}
+		if objects[i].table.fullText, err = readFullText(ctx, db, objects[i]); err != nil {
+			return nil, fmt.Errorf("sql/%s: %w", objects[i].name, err)
+		}
 	}
 	return sortSchema(objects), nil
 }
@@ -104,11 +111,8 @@ func readSchema(ctx context.Context, db database, only ...string) ([]schemaObjec
 // CREATE statement.
 func (t *schemaTable) describe(ctx context.Context, db database, sql string) error {
 	name := literal(quote(t.name))
-	if isFullText(sql) {
+	if v := parseVirtual(sql); v.isFullText() || v.module == "geopoly" {
 		t.columns = []string{"rowid"}
-		if content := contentOption.FindStringSubmatch(sql); content != nil && strings.Trim(content[1], `'"`) == "" {
-			return fmt.Errorf("the full-text table %s keeps no content, so its rows cannot be read", t.name)
-		}
 	}
 	columns, err := queryTexts(ctx, db, "SELECT name FROM pragma_table_xinfo("+name+") WHERE hidden = 0 ORDER BY cid")
 	if err != nil {
@@ -117,11 +121,6 @@ func (t *schemaTable) describe(ctx context.Context, db database, sql string) err
 	t.columns = append(t.columns, columns...)
 	t.parents, err = queryTexts(ctx, db, `SELECT "table" FROM pragma_foreign_key_list(`+name+")")
 	return err
-}
-
-func isFullText(sql string) bool {
-	module := virtualTable.FindStringSubmatch(sql)
-	return module != nil && strings.EqualFold(module[1], "fts5")
 }
 
 // sortSchema orders each table after the tables that it references, and all other objects after the tables.
@@ -157,17 +156,20 @@ func sortSchema(objects []schemaObject) []schemaObject {
 	return sorted
 }
 
-// dump returns the statements that recreate the named tables, or the whole database if no names are given. It
+// dump returns the statements that recreate objects, which readSchema has returned for the same names in only. It
 // calls split() if it needs several queries to read the rows, in which case the rows might not come from a
 // single snapshot.
-func (c cluster) dump(ctx context.Context, split func(), only ...string) iter.Seq2[dumpStatement, error] {
-	objects, err := readSchema(ctx, c, only...)
-	if err != nil {
-		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
+func (c cluster) dump(
+	ctx context.Context, objects []schemaObject, split func(), only ...string,
+) iter.Seq2[dumpStatement, error] {
+	for _, obj := range objects {
+		if err := addRowid(ctx, c, obj); err != nil {
+			return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
+		}
 	}
 	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 		return inserts(func(yield func(tableRow, error) bool) {
-			for r, err := range c.rowsInParts(ctx, tables, split) {
+			for r, err := range omitImpliedRowids(c.rowsInParts(ctx, tables, split)) {
 				other := err == nil && only != nil &&
 					r.table.name == sequenceTable && !hasName(only, unquote(r.values[0]))
 				if !other && !yield(r, err) {
@@ -189,24 +191,28 @@ func dumpSchema(
 	objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error],
 ) iter.Seq2[dumpStatement, error] {
 	var tables []*schemaTable
-	var before, rebuilds, after []dumpStatement
+	var before, settings, after, late, rebuilds []dumpStatement
 	for _, obj := range objects {
+		create := dumpStatement{sql: obj.sql}
 		switch {
-		case obj.sql == "":
+		case obj.sql == "", obj.name == sequenceTable:
 		case obj.table == nil:
-			after = append(after, dumpStatement{sql: obj.sql})
-		case obj.name == sequenceTable:
-			tables = append(tables, obj.table)
-		case hasExternalContent(obj.sql):
-			before = append(before, dumpStatement{sql: obj.sql})
-			rebuilds = append(rebuilds, dumpStatement{sql: rebuild(obj.name)})
+			after = append(after, create)
+		case !obj.hasRows() && obj.shadowsAny(objects):
+			late = append(late, create)
+			late = append(late, obj.table.fullText.settings...)
 		default:
-			before = append(before, dumpStatement{sql: obj.sql})
+			before = append(before, create)
+			settings = append(settings, obj.table.fullText.settings...)
+		}
+		if obj.hasRows() {
 			tables = append(tables, obj.table)
+		} else if obj.table != nil && obj.table.fullText.rebuilds {
+			rebuilds = append(rebuilds, dumpStatement{sql: rebuild(obj.name)})
 		}
 	}
 	// Full-text indexes are rebuilt last, because their content may come from a view.
-	return concat(sequence(before), data(tables), sequence(after), sequence(rebuilds))
+	return concat(sequence(before), data(tables), sequence(slices.Concat(settings, after, late, rebuilds)))
 }
 
 // dumpVersions returns the statements that set user_version and application_id.
@@ -268,17 +274,6 @@ func concat(parts ...iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, e
 			}
 		}
 	}
-}
-
-// hasExternalContent reports whether a full-text table indexes another table's rows.
-func hasExternalContent(sql string) bool {
-	return virtualTable.MatchString(sql) && contentOption.MatchString(sql)
-}
-
-// rebuild returns the statement that indexes the content of a full-text table again.
-func rebuild(table string) string {
-	name := sqlite3.QuoteIdentifier(table)
-	return "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"
 }
 
 // insert returns an INSERT statement without its VALUES clause.

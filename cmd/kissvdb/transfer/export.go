@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ type Export struct {
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
-// Run exports the data and returns the number of rows.
+// Run exports the data and returns the number of rows. After an *IncompleteError, the file has all other data.
 func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	bar := newBar(ex.Bar, 0)
 	defer bar.clear()
@@ -84,10 +85,11 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	default:
 		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, table) })
 	}
-	if err == nil {
-		table.report(notes)
+	if err != nil {
+		return written, err
 	}
-	return written, err
+	table.report(notes)
+	return written, ex.checkTable(ctx, table.sql)
 }
 
 // choose validates the options and returns the model and the format.
@@ -139,12 +141,17 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 	if table != nil {
 		only = []string{table.name}
 	}
+	db := cluster{ex.Client}
+	objects, err := readSchema(ctx, db, only...)
+	if err != nil {
+		return err
+	}
 	split := sync.OnceFunc(func() {
 		fmt.Fprintln(notes, "warning: the schema is too large for one query, so the tables are read at different "+
 			"moments: for a consistent copy, pause the writes or take a backup")
 	})
 	stmts := func(yield func(dumpStatement, error) bool) {
-		for c, err := range (cluster{ex.Client}).dump(ctx, split, only...) {
+		for c, err := range db.dump(ctx, objects, split, only...) {
 			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sequenceTable)
 			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, intoSequence) {
 				count()
@@ -156,11 +163,23 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 	}
 	switch {
 	case ex.File == "-":
-		return encodeSQL(ex.Stdout, stmts)
+		err = encodeSQL(ex.Stdout, stmts)
 	case format == formatSQLite:
-		return replaceFile(ex.File, func(f *os.File) error { return encodeSQLite(f.Name(), stmts) })
+		err = replaceFile(ex.File, func(f *os.File) error { return encodeSQLite(f.Name(), stmts) })
+	default:
+		err = replaceFile(ex.File, func(f *os.File) error { return encodeSQL(f, stmts) })
 	}
-	return replaceFile(ex.File, func(f *os.File) error { return encodeSQL(f, stmts) })
+	return cmp.Or(err, checkComplete(objects))
+}
+
+// checkTable returns an *IncompleteError if the exported rows of a table lack their text. The table may be nil.
+func (ex *Export) checkTable(ctx context.Context, table *sqlTable) error {
+	// A full-text table has a hidden column with its own name.
+	if table == nil || !table.hasHidden(table.name) {
+		return nil
+	}
+	objects, err := readSchema(ctx, cluster{ex.Client}, table.name)
+	return cmp.Or(err, checkComplete(objects))
 }
 
 // replaceFile replaces a file atomically once its new content is synced. Anything other

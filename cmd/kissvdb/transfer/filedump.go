@@ -23,14 +23,13 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 			yield(dumpStatement{}, err)
 			return
 		}
-		var indexes, settings []dumpStatement
+		var indexes []dumpStatement
 		for i, obj := range objects {
 			if obj.table != nil {
 				if err := f.chooseColumns(ctx, obj, inParts); err != nil {
 					yield(dumpStatement{}, err)
 					return
 				}
-				settings = append(settings, f.fullTextSettings(ctx, obj)...)
 			} else if inParts && obj.kind == "index" {
 				// Create indexes before inserting rows: a foreign key may need the index, and building it
 				// on a full table may exceed the limits of a request.
@@ -40,9 +39,9 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 		}
 		data := func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 			if inParts {
-				return concat(sequence(indexes), f.insertsInParts(ctx, tables), sequence(settings))
+				return concat(sequence(indexes), f.insertsInParts(ctx, tables))
 			}
-			return concat(inserts(f.rows(ctx, tables)), sequence(settings))
+			return inserts(f.rows(ctx, tables))
 		}
 		concat(dumpSchema(objects, data), dumpVersions(ctx, f))(yield)
 	}
@@ -86,15 +85,12 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 // needing no column list.
 func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject, inParts bool) error {
 	t := obj.table
-	if virtualTable.MatchString(obj.sql) || t.name == sequenceTable {
+	if isVirtual(obj.sql) || t.name == sequenceTable {
 		return nil
 	}
 	t.positional = true
-	rowid, err := rowidName(ctx, f, t.name)
+	rowid, err := hiddenRowid(ctx, f, obj)
 	if err != nil || rowid == "" {
-		return err
-	}
-	if aliased, err := hasRowidAlias(ctx, f, t.name); err != nil || aliased {
 		return err
 	}
 	// An import in parts goes on after a rejected row. The following rows must keep their rowids if a later merge has
@@ -108,23 +104,6 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject, inPart
 		t.columns = slices.Insert(t.columns, 0, rowid)
 	}
 	return nil
-}
-
-// fullTextSettings returns the statements that restore the configuration of an FTS5 table. It returns nil
-// for any other object.
-func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (settings []dumpStatement) {
-	if !isFullText(obj.sql) {
-		return nil
-	}
-	into := schemaTable{name: obj.name, columns: []string{obj.name, "rank"}}
-	query := "SELECT k, v FROM " + sqlite3.QuoteIdentifier(obj.nameInFile()+"_config") + " WHERE k <> 'version'"
-	for r, err := range f.query(ctx, query) {
-		// An error can be ignored here, because reading the table's rows then fails too.
-		if err == nil {
-			settings = append(settings, dumpStatement{sql: into.insert(), values: r})
-		}
-	}
-	return settings
 }
 
 // A tableGroup is a set of tables that are imported together. Usually it is a single table whose rows can

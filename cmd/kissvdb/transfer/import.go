@@ -80,9 +80,12 @@ type importer struct {
 	notes    io.Writer
 	bar      *bar
 	progress func()
+	// incomplete is the *IncompleteError with which an otherwise successful import ends, or nil.
+	incomplete error
 }
 
-// Run imports the file. It reports rejected rows and writes the others.
+// Run imports the file. It reports rejected rows and writes the others. After an *IncompleteError, all other
+// data has been written.
 func (im *Import) Run(ctx context.Context) (Result, error) {
 	bar := newBar(im.Bar, 0)
 	defer bar.clear()
@@ -118,7 +121,7 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 	if err := run.load(ctx, format); err != nil {
 		return run.checkpoint.Result, im.suggestKeepOrphans(err)
 	}
-	return run.checkpoint.Result, run.checkpoint.remove()
+	return run.checkpoint.Result, errors.Join(run.incomplete, run.checkpoint.remove())
 }
 
 // chooseFormat returns the format of the file. A dialect implies CSV if nothing else tells the format.

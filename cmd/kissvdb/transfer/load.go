@@ -46,6 +46,11 @@ func (im *importer) loadSQLite(ctx context.Context) error {
 	if err := im.checkExtensions(ctx, f); err != nil {
 		return err
 	}
+	objects, err := readSchema(ctx, f)
+	if err != nil {
+		return err
+	}
+	im.incomplete = checkComplete(objects)
 	if im.SkipExisting {
 		return im.mergeFile(ctx, f)
 	}
@@ -250,6 +255,8 @@ type staged struct {
 	file       *sqliteFile
 	statements int
 	rejected   []row // INSERTs of a large script that violate a constraint
+	// writesSchema is true for a dump of the sqlite3 shell that has virtual tables, and fills their shadow tables.
+	writesSchema bool
 }
 
 // stage runs the script in a temporary SQLite database. It returns nil if the script must be sent to the
@@ -281,13 +288,22 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 	if s.file, err = im.openSQLite(path, "rw"); err != nil {
 		return nil, err
 	}
-	if objects, err := readSchema(ctx, s.file); err != nil || len(objects) == 0 {
+	objects, err := readSchema(ctx, s.file)
+	if err != nil || len(objects) == 0 {
 		return nil, ctx.Err()
 	}
+	incomplete := checkComplete(objects)
+	if incomplete != nil && !s.writesSchema && !im.SkipExisting {
+		return nil, nil // The script has the text that the temporary database has not kept.
+	}
+	im.incomplete = incomplete
 	return s, nil
 }
 
-var creation = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
+var (
+	creation     = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
+	schemaInsert = regexp.MustCompile(`^INSERT INTO sqlite_(schema|master)\b`)
+)
 
 // runLocally runs the script in a new SQLite database at path. It returns nil if a statement fails, or if
 // the script creates or drops an object that exists in the cluster. The regular expression passed as
@@ -320,6 +336,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		if existing != nil && existing.MatchString(creation.FindString(last)) {
 			return nil, nil
 		}
+		s.writesSchema = s.writesSchema || schemaInsert.MatchString(last)
 		r.err = f.exec(last)
 		switch {
 		case r.err == nil:

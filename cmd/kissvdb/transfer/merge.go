@@ -95,21 +95,18 @@ func (obj *schemaObject) drop() client.Statement {
 	return client.Statement{SQL: "DROP " + obj.kind + " " + sqlite3.QuoteIdentifier(obj.name)}
 }
 
-// hasRows reports whether obj is a table that stores its own rows, unlike a full-text table that derives
-// them from another table.
-func (obj *schemaObject) hasRows() bool {
-	module := virtualTable.FindStringSubmatch(obj.sql)
-	return obj.table != nil && !hasExternalContent(obj.sql) && (module == nil || foldName(module[1]) != "fts5vocab")
-}
-
 // run copies the tables, and calls report for each.
 func (m *merge) run(ctx context.Context, report func(name string, done Result)) error {
 	var tables []*schemaTable
 	var others []string // views, and tables without rows of their own
+	var late []string   // tables without rows of their own that would close another table to writes
 	for _, obj := range m.objects {
-		if obj.hasRows() {
+		switch {
+		case obj.hasRows():
 			tables = append(tables, obj.table)
-		} else if obj.kind == "table" || obj.kind == "view" {
+		case obj.shadowsAny(m.objects):
+			late = append(late, obj.name)
+		case obj.kind == "table" || obj.kind == "view":
 			others = append(others, obj.name)
 		}
 	}
@@ -127,10 +124,13 @@ func (m *merge) run(ctx context.Context, report func(name string, done Result)) 
 			report("sql/"+t.name, results[i])
 		}
 	}
+	if _, err := m.exec(ctx, late); err != nil {
+		return err
+	}
 	if err := m.reindex(ctx); err != nil {
 		return err
 	}
-	for _, name := range others {
+	for _, name := range slices.Concat(others, late) {
 		report("sql/"+name, Result{})
 	}
 	return nil
@@ -219,14 +219,24 @@ func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]clie
 // copied. Such an index is out of date, because the triggers that maintain it do not fire during the copy.
 func (m *merge) reindex(ctx context.Context) error {
 	target, err := listSchema(ctx, cluster{m.Client}, "type = 'table'")
+	if err != nil {
+		return err
+	}
 	for _, existing := range target {
-		if err != nil || !hasExternalContent(existing.sql) {
+		content := parseVirtual(existing.sql).externalContent()
+		copied := findObject(m.objects, existing)
+		stale := copied != nil && copied.table.fullText.rebuilds
+		if !stale && (copied != nil || findObject(m.objects, schemaObject{name: content}) != nil) {
+			if stale, err = canRebuild(ctx, cluster{m.Client}, existing); err != nil {
+				return err
+			}
+		}
+		if content == "" || !stale {
 			continue
 		}
-		content := schemaObject{name: strings.Trim(contentOption.FindStringSubmatch(existing.sql)[1], "'\"`[]")}
-		if findObject(m.objects, existing) != nil || findObject(m.objects, content) != nil {
-			_, err = m.exec(ctx, nil, rebuild(existing.name))
+		if _, err := m.exec(ctx, nil, rebuild(existing.name)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

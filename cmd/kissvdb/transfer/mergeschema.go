@@ -150,7 +150,7 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 			if c.to.kind == "trigger" {
 				after = append(after, client.Statement{SQL: c.to.sql})
 			} else {
-				before = append(before, m.statements(ctx, c)...)
+				before = append(before, c.statements()...)
 			}
 		}
 		for _, obj := range m.objects {
@@ -165,12 +165,15 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 
 // statements returns the SQL statements that carry out c, which creates or replaces a table, a view or an
 // index.
-func (m *merge) statements(ctx context.Context, c objectChange) (all []client.Statement) {
+func (c objectChange) statements() (all []client.Statement) {
 	if c.from != nil {
 		all = append(all, c.from.drop())
 	}
 	all = append(all, client.Statement{SQL: c.to.sql})
-	for _, setting := range m.file.fullTextSettings(ctx, *c.to) {
+	if c.to.table == nil {
+		return all
+	}
+	for _, setting := range c.to.table.fullText.settings {
 		all = append(all, setting.statement())
 	}
 	return all

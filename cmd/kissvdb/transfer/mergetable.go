@@ -46,7 +46,7 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 	if err := t.describe(ctx, db, obj.sql); err != nil {
 		return s, err
 	}
-	s = tableShape{name: t.name, columns: t.columns, virtual: virtualTable.MatchString(obj.sql)}
+	s = tableShape{name: t.name, columns: t.columns, virtual: isVirtual(obj.sql)}
 	if s.virtual {
 		s.key = s.columns[:1]
 		return s, nil

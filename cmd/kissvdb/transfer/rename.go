@@ -3,9 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 )
@@ -35,6 +33,11 @@ func renameTable(ctx context.Context, objects []schemaObject, name string) (rena
 			return nil, err
 		}
 	}
+	for _, setting := range table.table.fullText.settings {
+		if err := f.exec(setting.sql); err != nil {
+			return nil, err
+		}
+	}
 	// Let SQLite do the renaming, because it also updates other references to the table, such as in CHECK
 	// constraints.
 	rename := "ALTER TABLE " + sqlite3.QuoteIdentifier(table.name) + " RENAME TO " + sqlite3.QuoteIdentifier(name)
@@ -48,48 +51,6 @@ func renameTable(ctx context.Context, objects []schemaObject, name string) (rena
 	return slices.DeleteFunc(renamed, isSequenceTable), nil
 }
 
-// sqlToken matches a token of SQL. Comments are tokens too.
-var sqlToken = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?(?:\*/|$)|(?:'[^']*')+|(?:"[^"]*")+|(?:` + "`[^`]*`" +
-	`)+|\[[^\]]*\]|[\w$\x{80}-\x{10ffff}]+|\S`)
-
-// tokens is a statement that SQLite has accepted, split into tokens without comments.
-type tokens struct {
-	sql   string
-	spans [][]int
-}
-
-func tokenize(sql string) tokens {
-	return tokens{sql, slices.DeleteFunc(sqlToken.FindAllStringIndex(sql, -1), func(span []int) bool {
-		return strings.HasPrefix(sql[span[0]:], "--") || strings.HasPrefix(sql[span[0]:], "/*")
-	})}
-}
-
-// is reports whether token i exists and equals one of words, ignoring case. words must be lowercase.
-func (t tokens) is(i int, words ...string) bool {
-	return i >= 0 && i < len(t.spans) && slices.Contains(words, foldName(t.sql[t.spans[i][0]:t.spans[i][1]]))
-}
-
-// texts returns the text of each token. Unquoted tokens are converted to lowercase.
-func (t tokens) texts() (texts []string) {
-	for _, span := range t.spans {
-		text := t.sql[span[0]:span[1]]
-		if !strings.ContainsAny(text, `'"`) {
-			text = foldName(text)
-		}
-		texts = append(texts, text)
-	}
-	return texts
-}
-
-// find returns the index of the first token at or after i that equals one of words, or the number of tokens
-// if there is none.
-func (t tokens) find(i int, words ...string) int {
-	for i < len(t.spans) && !t.is(i, words...) {
-		i++
-	}
-	return i
-}
-
 // withIndexName returns the CREATE INDEX statement sql with the index renamed to name. sql must be in the
 // form that sqlite_schema stores.
 func withIndexName(sql, name string) string {
@@ -100,7 +61,7 @@ func withIndexName(sql, name string) string {
 
 // withoutForeignKeys returns a CREATE TABLE without its foreign keys.
 func withoutForeignKeys(sql string) string {
-	for !virtualTable.MatchString(sql) {
+	for !isVirtual(sql) {
 		t := tokenize(sql)
 		// FOREIGN and REFERENCES are reserved words in SQLite, so a matching token cannot be the name of a
 		// table or column.

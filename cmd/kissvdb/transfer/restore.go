@@ -97,7 +97,8 @@ func (r *Restore) SetName(name string) error {
 
 // Run copies the selected data from the backup, after first comparing all of it with the cluster. It writes
 // nothing if a pattern matches nothing in the backup, which is reported as client.ErrNotFound, or if a
-// table or collection in the cluster is incompatible with the backup.
+// table or collection in the cluster is incompatible with the backup. After an *IncompleteError, all
+// other data has been copied.
 func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	bar := newBar(r.Bar, 0)
 	c := &copier{
@@ -145,7 +146,10 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 		}
 		r.Done(set.name, done)
 	}
-	return nil
+	if tables == nil {
+		return nil
+	}
+	return checkComplete(tables.objects)
 }
 
 // selectNames returns the names of the collections and tables that r.Only selects, keyed by kind. For the

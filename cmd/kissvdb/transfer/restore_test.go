@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,9 +18,9 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// withBackup takes a backup of c, and calls test with a function that restores parts of the backup into c.
-// The restore function returns a summary as text: the row counts of each part, with a "!" for each
-// differing row, followed by the report and any error.
+// withBackup takes a backup of c, and calls test with a function that restores parts of the backup into c,
+// unless it is given another client. It returns a summary as text: the row counts of each part, with a "!" for
+// each differing row, followed by the report and any error.
 func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx context.Context, r Restore, only string) string)) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "backup"))
@@ -39,7 +40,7 @@ func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx conte
 				}
 				r.Only = append(r.Only, p)
 			}
-			r.Client, r.Report = c, &report
+			r.Client, r.Report = cmp.Or(r.Client, c), &report
 			r.Done = func(name string, done Result) {
 				fmt.Fprintf(&counts, "%s %d+%d%s ", name, done.Written, done.Skipped, strings.Repeat("!", done.Differing))
 			}

@@ -140,6 +140,12 @@ func (t *sqlTable) column(name string) sqlColumn {
 	return t.columns[foldName(name)]
 }
 
+// hasHidden reports whether the table has a generated or hidden column with this name.
+func (t *sqlTable) hasHidden(name string) bool {
+	_, ok := t.columns[foldName(name)]
+	return ok && !hasName(t.insertable, name)
+}
+
 func (*sqlTable) ids() []string        { return nil }
 func (*sqlTable) stripsID(string) bool { return false }
 

@@ -21,6 +21,7 @@
 //	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON
 //	npy.go                             NumPy arrays
 //	sql.go, dump.go, sqlitefile.go     SQL values, schemas and dumps
+//	virtual.go, rowid.go, tokens.go    virtual tables; rowids; the tokens of a statement
 //	tablerows.go                       the query that reads the rows of all tables
 //	load.go, script.go, filedump.go    importing SQL scripts and SQLite files
 //	extensions.go                      schemas that need functions or collations of other programs

@@ -1,0 +1,173 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// A virtualTable is the parsed definition of a virtual table. It is the zero value for any other object.
+type virtualTable struct {
+	module  string            // in lower case
+	options map[string]string // the options of a full-text table
+}
+
+var createVirtual = regexp.MustCompile(`(?i)^\s*CREATE\s+VIRTUAL\b`)
+
+func isVirtual(sql string) bool { return createVirtual.MatchString(sql) }
+
+// fullTextOptions are the options that decide what FTS5 stores. FTS5 accepts abbreviations, which it tries in this
+// order.
+var fullTextOptions = []string{"content", "contentless_delete", "contentless_unindexed", "columnsize"}
+
+// parseVirtual parses a statement of sqlite_schema.
+func parseVirtual(sql string) (v virtualTable) {
+	if !isVirtual(sql) {
+		return v
+	}
+	t := tokenize(sql)
+	v.module = foldName(t.name(t.find(0, "using") + 1))
+	if !v.isFullText() {
+		return v
+	}
+	v.options = map[string]string{}
+	for i := t.find(0, "="); i < len(t.spans); i = t.find(i+1, "=") {
+		written := foldName(t.name(i - 1))
+		known := slices.IndexFunc(fullTextOptions, func(name string) bool { return strings.HasPrefix(name, written) })
+		if known >= 0 {
+			v.options[fullTextOptions[known]] = t.name(i + 1)
+		}
+	}
+	return v
+}
+
+func (v virtualTable) isFullText() bool { return v.module == "fts5" }
+
+// externalContent returns the table or view whose rows a full-text table indexes, or "" if there is none.
+func (v virtualTable) externalContent() string { return v.options["content"] }
+
+// isOnlyIndex reports whether v is a full-text table that is contentless or has external content.
+func (v virtualTable) isOnlyIndex() bool {
+	_, ok := v.options["content"]
+	return ok
+}
+
+// unusedShadows returns the suffixes of the shadow tables that v does without. An ordinary table can have such a name,
+// but SQLite takes it for a shadow table, and closes it to writes once v exists.
+func (v virtualTable) unusedShadows() (suffixes []string) {
+	if v.isOnlyIndex() && v.options["contentless_unindexed"] != "1" {
+		suffixes = append(suffixes, "_content")
+	}
+	if v.options["columnsize"] == "0" {
+		suffixes = append(suffixes, "_docsize")
+	}
+	return suffixes
+}
+
+// shadowsAny reports whether SQLite takes one of objects for a shadow table of obj, which must then be created last.
+func (obj *schemaObject) shadowsAny(objects []schemaObject) bool {
+	return slices.ContainsFunc(parseVirtual(obj.sql).unusedShadows(), func(suffix string) bool {
+		return findObject(objects, schemaObject{name: obj.name + suffix}) != nil
+	})
+}
+
+// hasRows reports whether obj is a table whose rows are copied. Other tables derive their rows or do not keep them.
+func (obj *schemaObject) hasRows() bool {
+	v := parseVirtual(obj.sql)
+	return obj.table != nil && !v.isOnlyIndex() && v.module != "fts5vocab"
+}
+
+// fullText describes what the copy of a full-text table needs besides its definition and its rows.
+type fullText struct {
+	settings []dumpStatement // restore the configuration, such as the rank function
+	rebuilds bool            // whether the index can be built from external content
+	lost     bool            // whether the index has entries that a copy will lack
+}
+
+// readFullText examines obj, and returns the zero value unless it is a full-text table.
+func readFullText(ctx context.Context, db database, obj schemaObject) (f fullText, err error) {
+	v := parseVirtual(obj.sql)
+	if !v.isFullText() {
+		return f, nil
+	}
+	if f.settings, err = fullTextSettings(ctx, db, obj); err != nil || !v.isOnlyIndex() {
+		return f, err
+	}
+	if f.rebuilds, err = canRebuild(ctx, db, obj); err != nil || f.rebuilds {
+		return f, err
+	}
+	entries := obj.name + "_docsize"
+	if v.options["columnsize"] == "0" {
+		entries = obj.name + "_idx"
+	}
+	f.lost, err = hasAnyRow(ctx, db, entries)
+	return f, err
+}
+
+// fullTextSettings returns the statements that restore the configuration of a full-text table.
+func fullTextSettings(ctx context.Context, db database, obj schemaObject) (settings []dumpStatement, err error) {
+	into := schemaTable{name: obj.name, columns: []string{obj.name, "rank"}}
+	query := "SELECT k, v FROM " + sqlite3.QuoteIdentifier(obj.name+"_config") + " WHERE k <> 'version'"
+	for r, err := range db.query(ctx, query) {
+		if err != nil {
+			return nil, err
+		}
+		setting := dumpStatement{sql: into.insert(), values: r}
+		settings = append(settings, dumpStatement{sql: setting.text()})
+	}
+	return settings, nil
+}
+
+var missingContent = regexp.MustCompile(`no such (table|column): `)
+
+// canRebuild reports whether obj is a full-text table whose external content exists, with all its columns.
+func canRebuild(ctx context.Context, db database, obj schemaObject) (bool, error) {
+	if parseVirtual(obj.sql).externalContent() == "" {
+		return false, nil
+	}
+	_, err := hasAnyRow(ctx, db, obj.name)
+	if err != nil && missingContent.MatchString(err.Error()) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func hasAnyRow(ctx context.Context, db database, table string) (bool, error) {
+	rows, err := queryTexts(ctx, db, "SELECT '' FROM "+sqlite3.QuoteIdentifier(table)+" LIMIT 1")
+	return len(rows) > 0, err
+}
+
+// rebuild returns the statement that indexes the content of a full-text table again.
+func rebuild(table string) string {
+	name := sqlite3.QuoteIdentifier(table)
+	return "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"
+}
+
+// An IncompleteError reports that a transfer has copied everything except the rows of some full-text tables. Their text
+// is not stored, and their index is in shadow tables, which clients cannot write.
+type IncompleteError struct{ Tables []string }
+
+// Error implements error.
+func (e *IncompleteError) Error() string {
+	return fmt.Sprintf("the copy is complete except for the rows of sql/%s: a full-text table that keeps no content, "+
+		"or whose content table or column is gone, cannot give its text back; "+
+		"insert the rows into the copy again, or restore a whole backup", strings.Join(e.Tables, ", sql/"))
+}
+
+// checkComplete returns an *IncompleteError if a copy of objects lacks the rows of a table.
+func checkComplete(objects []schemaObject) error {
+	var tables []string
+	for _, obj := range objects {
+		if obj.table != nil && obj.table.fullText.lost {
+			tables = append(tables, obj.name)
+		}
+	}
+	if tables == nil {
+		return nil
+	}
+	return &IncompleteError{tables}
+}
