@@ -93,7 +93,9 @@ func (t *exactTable) readHeader() (err error) {
 		return errors.New("the file is empty, but COPY ... CSV HEADER writes a header even for an empty table")
 	case err != nil:
 		return err
-	case t.header.err != nil:
+	}
+	t.warnAboutDelimiter(t.header)
+	if t.header.err != nil {
 		return fmt.Errorf("line %d: %w", t.header.line, t.header.err)
 	}
 	t.header.cells = slices.Clone(t.header.cells)
@@ -128,7 +130,12 @@ func (t *exactTable) declareColumns() {
 // scanRows shows all values to their columns, and warns if the file seems to have another syntax.
 func (t *exactTable) scanRows() error {
 	var syntax outfileSyntax
+	first := t.header.cells == nil
 	err := t.eachRecord(func(r record) {
+		if first && r.count() < len(t.names) {
+			t.warnAboutDelimiter(r)
+		}
+		first = false
 		t.warnAboutTextFormat(r)
 		if r.count() != len(t.names) {
 			return

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // delimiters are the characters that delimiter detection tries.
@@ -62,6 +64,32 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 		}
 	}
 	return best, nil
+}
+
+// warnAboutDelimiter warns if the first row seems to have another delimiter than the one that the file is read with,
+// which a dialect or the name of the file may have implied.
+func (t *table) warnAboutDelimiter(first record) {
+	var text strings.Builder
+	for _, c := range first.cells {
+		if !c.quoted || first.err != nil {
+			text.WriteString(c.raw)
+		}
+	}
+	best, most := "", len(first.cells)-1
+	for other := range strings.SplitSeq(delimiters, "") {
+		if n := strings.Count(text.String(), other); n > most && other != t.dialect.delimiter {
+			best, most = other, n
+		}
+	}
+	if best == "" {
+		return
+	}
+	name := "'" + best + "'"
+	if best == "\t" {
+		name = "tab"
+	}
+	fmt.Fprintf(t.notes, "warning: line %d is read as %s: if %s separates the columns, pass --delimiter %[3]s\n",
+		first.line, results.Count(len(first.cells), "column"), name)
 }
 
 // commonWidth returns the number of cells that more than half of the records in head have, and the fraction

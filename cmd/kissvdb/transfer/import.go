@@ -44,6 +44,8 @@ type Import struct {
 	Resume bool      // continue an interrupted import of the same file
 	Report io.Writer // receives notes, warnings and a line for each rejected row
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
+
+	limits scriptLimits // replaces the default limits in tests
 }
 
 // A Result counts the rows of an import by outcome. Apart from Differing, each row is counted in exactly
@@ -80,6 +82,8 @@ type importer struct {
 	notes    io.Writer
 	bar      *bar
 	progress func()
+	// checksAtOnce is true if a deferred check of foreign keys could let a deletion cascade that SQLite refuses.
+	checksAtOnce bool
 	// incomplete is the *IncompleteError with which an otherwise successful import ends, or nil.
 	incomplete error
 }
@@ -166,7 +170,7 @@ func (im *importer) load(ctx context.Context, format format) error {
 	}
 	switch format {
 	case formatSQL:
-		return im.withSchemaWarnings(ctx, im.loadScript)
+		return explainForeignSQL(im.src, im.withSchemaWarnings(ctx, im.loadScript))
 	case formatSQLite:
 		return im.withSchemaWarnings(ctx, im.loadSQLite)
 	}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -68,28 +67,12 @@ func (im *importer) openSQLite(path, mode string) (*sqliteFile, error) {
 	return f, err
 }
 
-// foreignDumps maps other database systems to patterns that recognize the beginning of their dumps, which
-// SQLite cannot run.
-var foreignDumps = map[string]*regexp.Regexp{
-	"PostgreSQL": regexp.MustCompile(`(?m)\A(\s|--.*|\\.*)*^SET [a-z_]+ = `),
-	"MySQL or MariaDB": regexp.MustCompile(
-		`(?ms)\A\s*(-- (MySQL|MariaDB|phpMyAdmin)|/\*M?!\d{5}).*(\) ENGINE=|^LOCK TABLES )`),
-}
-
-const exportTables = "export each table as CSV with a header, and import that into sql/TABLE, " +
-	"with --dialect postgres if it comes from PostgreSQL; for MySQL, use SELECT ... INTO OUTFILE and --dialect mysql"
-
 // loadScript imports a script, such as a dump.
 func (im *importer) loadScript(ctx context.Context) error {
-	// A read error can be ignored here, because it recurs when the script is read.
-	head, _ := im.src.text().Peek(headBytes)
-	for system, pattern := range foreignDumps {
-		if pattern.Match(head) {
-			return fmt.Errorf("the file is a dump of %s, whose SQL dialect SQLite cannot run: %s", system, exportTables)
-		}
+	if err := refuseForeignDump(im.src); err != nil {
+		return err
 	}
 	s, err := im.stage(ctx)
-	small := im.src.size < maxScript
 	switch {
 	case err != nil:
 		return err
@@ -99,13 +82,11 @@ func (im *importer) loadScript(ctx context.Context) error {
 	case im.SkipExisting:
 		im.reportRejected(s)
 		return im.mergeFile(ctx, s.file)
-	case s == nil && !small:
-		return im.copy(ctx, writesOnly{newScriptReader(im.src)})
 	case s == nil:
 		return im.sendScript(ctx)
 	}
 	im.checkpoint.Staged = true
-	if small {
+	if im.isSmall() {
 		err := im.sendDump(ctx, s.file)
 		switch {
 		case err == nil:
@@ -198,40 +179,6 @@ func statementRows(stmts iter.Seq2[dumpStatement, error]) iter.Seq2[row, error] 
 	}
 }
 
-// noOperation is a harmless statement that replaces a skipped statement, so that the statement numbers in
-// errors still match the script.
-const noOperation = "PRAGMA defer_foreign_keys=OFF"
-
-// sendScript runs the script in the cluster, in one request.
-func (im *importer) sendScript(ctx context.Context) error {
-	var text strings.Builder
-	for in := newScriptReader(im.src); ; {
-		r, err := in.next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		switch {
-		case err != nil:
-			return err
-		case hasNoEffect(r.stmt.sql):
-			r.stmt.sql = noOperation
-		case !utf8.ValidString(r.stmt.sql):
-			return fmt.Errorf("line %d: %w", r.line, errNotUTF8)
-		}
-		text.WriteString(r.stmt.sql + ";\n")
-	}
-	if text.Len() == 0 {
-		return nil
-	}
-	err := im.run(ctx, text.String())
-	if errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), "FOREIGN KEY") &&
-		im.run(ctx, "PRAGMA defer_foreign_keys=ON;\n"+text.String()) == nil {
-		im.checkpoint.Written-- // do not count the PRAGMA
-		return nil
-	}
-	return err
-}
-
 func (im *importer) run(ctx context.Context, script string) error {
 	added := 0
 	if im.KeepOrphans {
@@ -244,7 +191,8 @@ func (im *importer) run(ctx context.Context, script string) error {
 	done, err := withMaxTimeout(im.Client).Script(ctx, script, nil)
 	if err == nil {
 		im.checkpoint.Written = done.Statements - added
-	} else if added > 0 && errors.Is(err, client.ErrSQLite) {
+	} else if refused, ok := errors.AsType[*client.Error](err); ok && added > 0 && refused.Code == client.ErrSQLite {
+		refused.Operation = max(refused.Operation-added, -1)
 		return fmt.Errorf("%w (--keep-orphans has added one statement before the script)", err)
 	}
 	return err
@@ -321,6 +269,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		return nil, err
 	}
 	s, last := &staged{}, ""
+	failedCopy := false // whether a rejected statement was to copy rows, whose originals must then stay
 	for in := newScriptReader(im.src); ; s.statements++ {
 		r, err := in.next()
 		if errors.Is(err, io.EOF) {
@@ -333,14 +282,15 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		if hasNoEffect(last) {
 			continue
 		}
-		if existing != nil && existing.MatchString(creation.FindString(last)) {
+		if existing != nil && existing.MatchString(creation.FindString(last)) || failedCopy && effectsOf(last).deletes {
 			return nil, nil
 		}
 		s.writesSchema = s.writesSchema || schemaInsert.MatchString(last)
 		r.err = f.exec(last)
 		switch {
 		case r.err == nil:
-		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && im.src.size >= maxScript:
+		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && !im.isSmall():
+			failedCopy = failedCopy || syntax.HasToken(last, "FROM")
 			s.rejected = append(s.rejected, row{line: r.line, err: r.err})
 		case errors.Is(r.err, sqlite3.FULL), errors.Is(r.err, sqlite3.IOERR):
 			return nil, fmt.Errorf("%s: %w", path, r.err)
@@ -353,7 +303,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		}
 	}
 	if !f.conn.GetAutocommit() || verbOf(last) == syntax.VerbRollback {
-		return nil, errors.New("the script has BEGIN without COMMIT: it is cut off, or the dump has failed")
+		return nil, errUnfinished
 	}
 	return s, nil
 }

@@ -11,6 +11,9 @@ import (
 // uncheckedKeys is the statement that lets the rest of a request store orphans.
 const uncheckedKeys = "PRAGMA foreign_keys=UNCHECKED"
 
+// deferKeys is the statement that lets a request have orphans until its end.
+const deferKeys = "PRAGMA defer_foreign_keys=ON"
+
 // concernsForeignKey reports whether err says that a foreign key is violated or cannot be enforced.
 func concernsForeignKey(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "FOREIGN KEY constraint failed") ||

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"unicode/utf8"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
@@ -140,26 +139,17 @@ func betweenStatements(part []byte) bool {
 	return syntax.Complete(string(part)) && !syntax.Complete(string(part)+"x")
 }
 
-// writesOnly is a rowReader that skips a script's BEGIN, COMMIT and PRAGMA foreign_keys, and statements
-// that change no data. It is used for scripts that are imported in several transactions.
-type writesOnly struct{ script rowReader }
-
-func (e writesOnly) next() (row, error) {
-	r, err := e.script.next()
-	for err == nil && (isDumpWrapper(r.stmt.sql) || hasNoEffect(r.stmt.sql)) {
-		r, err = e.script.next()
-	}
-	if err == nil && !utf8.ValidString(r.stmt.sql) {
-		r.err = errNotUTF8
-	}
-	return r, err
-}
-
 // required reports whether the import must stop if the row fails, as for a CREATE TABLE.
 func (r *row) required() bool {
 	if r.stmt == nil || r.stmt.values != nil {
 		return false
 	}
 	word := syntax.FirstWord(r.stmt.sql)
-	return word != "INSERT" && word != "REPLACE"
+	return word != "INSERT" && word != "REPLACE" || r.stmt.beforeDeletion
+}
+
+// beginsBatch reports whether the row must be the first of its transaction. A DROP TABLE is, so that the statements
+// which put another table in its place are committed with it.
+func (r *row) beginsBatch() bool {
+	return r.needsOwnBatch() || r.stmt != nil && syntax.FirstWord(r.stmt.sql) == "DROP" && effectsOf(r.stmt.sql).drops
 }

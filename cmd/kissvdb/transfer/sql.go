@@ -80,6 +80,8 @@ type dumpStatement struct {
 	values []jsontext.Value
 	suffix string   // the text after the VALUES clause
 	then   []string // further statements that must run in the same transaction
+	// beforeDeletion is true if a later statement deletes rows, of which this statement may write the only copy.
+	beforeDeletion bool
 }
 
 // text returns the statement with its values as literals.

@@ -89,6 +89,9 @@ func (t *table) open() error {
 		return err
 	}
 	t.reportHeader()
+	if t.delimiter != "" {
+		t.warnAboutDelimiter(t.header)
+	}
 	if t.marked {
 		fmt.Fprintln(t.notes, "The ' that marks a formula as text is removed. --plain keeps it, "+
 			"as does --dialect postgres.")

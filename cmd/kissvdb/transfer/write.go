@@ -31,8 +31,9 @@ type batch struct {
 	client.Tx
 	statements []client.Statement
 
-	keep        bool // whether existing items are kept rather than overwritten
-	keepOrphans bool // whether SQL rows may violate foreign keys
+	keep         bool // whether existing items are kept rather than overwritten
+	keepOrphans  bool // whether SQL rows may violate foreign keys
+	checksAtOnce bool // whether foreign keys are checked after each statement
 	// alone, if not nil, writes a row in a separate request. A model sets it for a write that a transaction
 	// cannot express.
 	alone func(context.Context, *client.Client) error
@@ -64,9 +65,11 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 		return c.Commit(ctx, &b.Tx)
 	}
 	// Defer foreign key checks, because a row may reference a later row in the same batch.
-	pragma := "PRAGMA defer_foreign_keys=ON"
+	pragma := deferKeys
 	if b.keepOrphans {
 		pragma = uncheckedKeys
+	} else if b.checksAtOnce {
+		pragma = noOperation
 	}
 	before = slices.Insert(before, 0, client.Statement{SQL: pragma})
 	all := slices.Concat(before, b.statements, after)
@@ -117,7 +120,7 @@ func (im *importer) copy(ctx context.Context, in rowReader) error {
 		}
 		size := r.size()
 		if len(w.rows) == batchRows ||
-			len(w.rows) > 0 && (w.bytes+size > batchBytes || r.needsOwnBatch() || w.rows[0].needsOwnBatch()) {
+			len(w.rows) > 0 && (w.bytes+size > batchBytes || r.beginsBatch() || w.rows[0].needsOwnBatch()) {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
@@ -183,7 +186,7 @@ func (w *writer) dropExisting(ctx context.Context) (err error) {
 // row and retries with the remaining rows.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	for {
-		b := &batch{keep: w.SkipExisting, keepOrphans: w.KeepOrphans}
+		b := &batch{keep: w.SkipExisting, keepOrphans: w.KeepOrphans, checksAtOnce: w.checksAtOnce}
 		rows = slices.DeleteFunc(rows, func(r row) bool {
 			if r.err == nil {
 				r.err = w.model.write(b, r)

@@ -1,0 +1,224 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// A script that depends on the cluster's tables runs directly in the cluster. Foreign keys can be off only within one
+// transaction, and half a rebuild of a table is worse than none. A script that deletes rows is therefore committed in
+// parts only if no transaction can hold it, and only if it does not rely on foreign keys being off.
+
+// scriptLimits are the sizes, in bytes, that decide how a script is sent.
+type scriptLimits struct {
+	request     int64 // a smaller file is sent as one request
+	transaction int   // the most that is sent as one transaction; the nodes allow 64 MiB
+	step        int   // the size of a request within that transaction
+}
+
+func (im *Import) scriptLimits() scriptLimits {
+	return cmp.Or(im.limits, scriptLimits{request: maxScript, transaction: 60 << 20, step: batchBytes})
+}
+
+func (im *importer) isSmall() bool { return im.src.size < im.scriptLimits().request }
+
+var errUnfinished = errors.New("the script has BEGIN without COMMIT: it is cut off, or the dump has failed")
+
+// sendScript runs the script in the cluster.
+func (im *importer) sendScript(ctx context.Context) error {
+	s, err := im.survey(ctx)
+	if err != nil || s.statements == 0 {
+		return err
+	}
+	fits := s.size <= im.scriptLimits().transaction && !im.checkpoint.resumed
+	switch {
+	case im.isSmall():
+		return im.sendAtomically(ctx, s, im.sendRequest)
+	case s.unfinished:
+		return errUnfinished
+	case fits && (s.lastDeletion > 0 || s.unenforced > 0):
+		return im.sendAtomically(ctx, s, im.sendTransaction)
+	case s.unenforced > 0:
+		return fmt.Errorf("line %d: the script can delete rows while foreign keys are off, but must be committed in parts, "+
+			"between which they are on: divide it into scripts of less than %d MiB, "+
+			"or pass --keep-orphans and run PRAGMA foreign_key_check afterwards",
+			s.unenforced, im.scriptLimits().transaction>>20)
+	}
+	im.checksAtOnce = s.onDelete && s.lastRefilled > 0
+	return im.copy(ctx, &scriptParts{session: s.open(im.src), lastDeletion: s.lastDeletion})
+}
+
+// A sender runs a pragma, unless that is empty, and then a script, all or nothing. If the cluster refuses a statement,
+// the Operation of the error is its index in the script.
+type sender func(ctx context.Context, pragma string, script rowReader) error
+
+// sendAtomically runs the script. If that violates a foreign key, it tries again with a check at the end, because the
+// sqlite3 shell accepts rows in any order.
+func (im *importer) sendAtomically(ctx context.Context, s *survey, send sender) error {
+	err := send(ctx, "", s.open(im.src))
+	refused, ok := errors.AsType[*client.Error](err)
+	if !ok || !concernsForeignKey(err) {
+		return err
+	}
+	pragma := deferKeys
+	if s.onDelete && max(refused.Operation, 0) < s.lastRefilled {
+		// A deferred check would let a deletion cascade, and would be satisfied once the parents are back.
+		pragma = checkKeysLast
+	}
+	if again := send(ctx, pragma, s.open(im.src)); !errors.Is(again, client.ErrSQLite) || wasAborted(again) {
+		return again
+	}
+	return err
+}
+
+// eachStatement calls do for the statements of a script, up to the first error.
+func eachStatement(script rowReader, do func(row) error) error {
+	for {
+		r, err := script.next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case r.err != nil:
+			return fmt.Errorf("line %d: %w", r.line, r.err)
+		}
+		if err := do(r); err != nil {
+			return err
+		}
+	}
+}
+
+// sendRequest is the sender that uses one request.
+func (im *importer) sendRequest(ctx context.Context, pragma string, script rowReader) error {
+	var text strings.Builder
+	if pragma != "" {
+		text.WriteString(pragma + ";\n")
+	}
+	err := eachStatement(script, func(r row) error {
+		text.WriteString(r.stmt.sql + ";\n")
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := im.run(ctx, text.String()); err != nil {
+		return err
+	}
+	if pragma != "" {
+		im.checkpoint.Written--
+	}
+	return nil
+}
+
+// sendTransaction is the sender that uses a transaction of several requests.
+func (im *importer) sendTransaction(ctx context.Context, pragma string, script rowReader) error {
+	if im.KeepOrphans {
+		pragma = uncheckedKeys
+	}
+	steps := &scriptSteps{importer: im}
+	options := client.SQLTxOptions{KeepAlive: true, Timeout: 15 * time.Second}
+	err := withMaxTimeout(im.Client).Transact(ctx, options, func(tx *client.SQLTx) error {
+		steps.tx = tx
+		if _, err := tx.Script(ctx, cmp.Or(pragma, noOperation), nil); err != nil {
+			return err
+		}
+		if err := eachStatement(script, func(r row) error { return steps.add(ctx, r) }); err != nil {
+			return err
+		}
+		return steps.send(ctx, steps.pending)
+	})
+	if err == nil {
+		im.checkpoint.Written = steps.sent
+	}
+	return err
+}
+
+// scriptSteps collects statements into the requests of a transaction.
+type scriptSteps struct {
+	*importer
+	tx      *client.SQLTx
+	pending []row
+	bytes   int // the size of the pending statements
+	sent    int // the number of statements that have run
+}
+
+func (s *scriptSteps) add(ctx context.Context, r row) error {
+	if s.bytes >= s.scriptLimits().step {
+		if err := s.send(ctx, s.pending); err != nil {
+			return err
+		}
+		s.pending, s.bytes = s.pending[:0], 0
+	}
+	if isDumpWrapper(r.stmt.sql) && (s.KeepOrphans || verbOf(r.stmt.sql) != syntax.VerbSetForeignKeys) {
+		r.stmt.sql = noOperation
+	}
+	s.pending = append(s.pending, r)
+	s.bytes += r.size()
+	return nil
+}
+
+// send runs statements in one request, or in several if the node finds that too large.
+func (s *scriptSteps) send(ctx context.Context, rows []row) error {
+	var text strings.Builder
+	for _, r := range rows {
+		text.WriteString(r.stmt.sql + ";\n")
+	}
+	_, err := s.tx.Script(ctx, text.String(), nil)
+	var refused *client.Error
+	switch {
+	case err == nil:
+		s.sent += len(rows)
+		s.bar.show(s.src.read, s.sent)
+	case !errors.As(err, &refused):
+	case refused.Code == client.ErrPayloadTooLarge && len(rows) > 1:
+		if err := s.send(ctx, rows[:len(rows)/2]); err != nil {
+			return err
+		}
+		return s.send(ctx, rows[len(rows)/2:])
+	case len(rows) == 1 || refused.Operation >= 0 && refused.Operation < len(rows):
+		i := min(max(refused.Operation, 0), len(rows)-1)
+		reason := strings.TrimPrefix(refused.Message, fmt.Sprintf("statement %d, ", i+1))
+		refused.Message = fmt.Sprintf("line %d, %s", rows[i].line, reason)
+		refused.Operation = s.sent + i
+	}
+	return err
+}
+
+// scriptParts is the rowReader for a script that is committed in parts. It skips BEGIN, COMMIT, PRAGMA foreign_keys and
+// the statements that change no data.
+type scriptParts struct {
+	session      *session
+	position     int
+	lastDeletion int // see survey
+}
+
+func (p *scriptParts) next() (row, error) {
+	for {
+		r, err := p.session.script.next()
+		if err != nil {
+			return r, err
+		}
+		p.position++
+		if !p.session.follow(r.stmt.sql) || isDumpWrapper(r.stmt.sql) || hasNoEffect(r.stmt.sql) {
+			continue
+		}
+		if !utf8.ValidString(r.stmt.sql) {
+			r.err = errNotUTF8
+		}
+		r.stmt.beforeDeletion = p.position < p.lastDeletion
+		if r.err != nil && r.required() {
+			return r, fmt.Errorf("line %d: %w", r.line, r.err)
+		}
+		return r, nil
+	}
+}

@@ -1,0 +1,193 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+const (
+	populated = `CREATE TABLE a (id INTEGER PRIMARY KEY, up REFERENCES a ON DELETE CASCADE);
+		CREATE TABLE p (id INTEGER PRIMARY KEY, up REFERENCES p ON DELETE SET NULL);
+		CREATE TABLE cascades (id, up REFERENCES p ON DELETE CASCADE);
+		CREATE TABLE nulls (id, up REFERENCES a ON DELETE SET NULL);
+		INSERT INTO a VALUES (1, NULL), (2, 1); INSERT INTO p VALUES (1, NULL), (2, 1);
+		INSERT INTO cascades VALUES (1, 1), (2, 2); INSERT INTO nulls VALUES (1, 1), (2, 2);`
+	blocksDeletion = "CREATE TABLE blocks (up REFERENCES p); INSERT INTO blocks VALUES (1);"
+
+	keysOff = "PRAGMA foreign_keys=OFF;\n"
+	keysOn  = "PRAGMA foreign_keys=ON;\n"
+	refill  = `CREATE TABLE kept AS SELECT * FROM p; DROP TABLE p; CREATE TABLE p (id INTEGER PRIMARY KEY, up);
+		INSERT INTO p SELECT * FROM kept; DROP TABLE kept;`
+	renameFirst = `ALTER TABLE p RENAME TO old; CREATE TABLE p (id INTEGER PRIMARY KEY, up);
+		INSERT INTO p SELECT * FROM old; DROP TABLE old;`
+)
+
+// rebuildOf returns the statements that give a table of populated another constraint.
+func rebuildOf(table, constraint string) string {
+	return fmt.Sprintf(`DROP TABLE IF EXISTS fresh;
+		CREATE TABLE fresh (id INTEGER PRIMARY KEY, up %s REFERENCES %s ON DELETE CASCADE);--> statement-breakpoint
+		INSERT INTO fresh SELECT * FROM %[2]s;
+		DROP TABLE %[2]s;
+		ALTER TABLE fresh RENAME TO %[2]s;`, constraint, table)
+}
+
+// populatedRows returns the rows and the references in the tables of populated.
+func populatedRows(t *testing.T, db database) (all []string) {
+	t.Helper()
+	for _, table := range []string{"a", "p", "cascades", "nulls"} {
+		rows, err := queryTexts(t.Context(), db, fmt.Sprintf(
+			"SELECT '%s' || id FROM %[1]s UNION SELECT '%[1]s' || id || '>' || up FROM %[1]s WHERE up", table))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, rows...)
+	}
+	return all
+}
+
+// keptBySQLite returns what is left after SQLite, with foreign keys on, has run a script up to its first error.
+func keptBySQLite(t *testing.T, setup, script string) []string {
+	t.Helper()
+	twin, err := openSQLite("twin", "memory")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer twin.conn.Close()
+	if err := twin.exec(keysOn + setup); err != nil {
+		t.Fatal(err)
+	}
+	t.Log("SQLite:", errors.Join(twin.exec(script), twin.exec("ROLLBACK")))
+	return populatedRows(t, twin)
+}
+
+func expectKept(t *testing.T, c *client.Client, want []string) {
+	t.Helper()
+	got := populatedRows(t, cluster{c})
+	if slices.ContainsFunc(want, func(row string) bool { return !slices.Contains(got, row) }) {
+		t.Errorf("the cluster has %v, but SQLite keeps %v", got, want)
+	}
+}
+
+var (
+	// inSteps divides a transaction between any two statements.
+	inSteps = scriptLimits{request: 1, transaction: maxScript, step: 1}
+	// noTransaction leaves no room for a transaction.
+	noTransaction = scriptLimits{request: 1}
+)
+
+// TestRebuildsKeepRows checks that a script loses no row that it keeps in SQLite, however it is divided.
+func TestRebuildsKeepRows(t *testing.T) {
+	t.Parallel()
+	const defers, tooLarge, violation = deferKeys + ";", "committed in parts", "FOREIGN KEY"
+	a, p := rebuildOf("a", ""), rebuildOf("p", "")
+	c := startSQL(t)
+	for _, tt := range []struct{ name, setup, script, failure, failureInParts string }{
+		{"Drizzle", "", keysOff + a + keysOn + p, "", tooLarge},
+		{"Prisma", blocksDeletion, defers + keysOff + a + p + keysOn + noOperation, "", tooLarge},
+		{"no pragma", "", p, "", ""},
+		{"deferred", "", "BEGIN;" + defers + p + "COMMIT;", "", ""},
+		{"transaction", "", keysOff + "BEGIN;" + a + p + "PRAGMA foreign_key_check; COMMIT;" + keysOn, "", tooLarge},
+		{"off in a transaction", "", "BEGIN;" + keysOff + p + keysOn + "COMMIT;", "", tooLarge},
+		{"on in a transaction", "", keysOff + "BEGIN;" + a + keysOn + p + "COMMIT;", "", tooLarge},
+		{"rename first", "", renameFirst, "", ""},
+		{"rename first, off", "", keysOff + renameFirst, violation, tooLarge},
+		{"rename first, legacy", "", keysOff + "PRAGMA legacy_alter_table=ON;" + renameFirst, "legacy_alter_table", tooLarge},
+		{"refused by SQLite", blocksDeletion, refill, "", violation},
+		{"deferred too early", blocksDeletion, defers + refill, "", violation},
+		{"delete", "", keysOff + "DELETE FROM p; INSERT INTO p VALUES (1, NULL), (2, 1);", "", tooLarge},
+		{"replace", "", keysOff + "INSERT OR REPLACE INTO p VALUES (2, 1);", "", tooLarge},
+		{
+			"trigger", "CREATE TRIGGER g BEFORE INSERT ON p BEGIN DELETE FROM p WHERE id = new.id; END;",
+			keysOff + "INSERT INTO p VALUES (2, 1);", "", tooLarge,
+		},
+		{"child first", "", "DELETE FROM p; INSERT INTO cascades VALUES (3, 3); INSERT INTO p VALUES (3, 3);", "", violation},
+		{"failed copy", "", rebuildOf("p", "NOT NULL"), "NOT NULL", "NOT NULL"},
+		{"late failure", "", keysOff + "BEGIN; DROP TABLE p; DROP TABLE missing; COMMIT;", "missing", tooLarge},
+		{"cut off", "", "BEGIN; DROP TABLE p;", "COMMIT", "COMMIT"},
+		{"rolled back", "", "BEGIN; DROP TABLE p; ROLLBACK;", "COMMIT", "COMMIT"},
+	} {
+		for way, limits := range map[string]scriptLimits{"request": {}, "steps": inSteps, "parts": noTransaction} {
+			t.Run(tt.name+"/"+way, func(t *testing.T) {
+				dropAll(t, c)
+				mustRun(t, c, populated+tt.setup)
+				want := tt.failure
+				if limits == noTransaction {
+					want = tt.failureInParts
+				}
+				if _, report := importText(t, c, "sql", "a.sql", tt.script, Import{limits: limits}); !mentions(report, want) {
+					t.Errorf("the report is %q, want %q", report, want)
+				}
+				expectKept(t, c, keptBySQLite(t, populated+tt.setup, tt.script))
+			})
+		}
+	}
+}
+
+// TestLongRebuild checks a script with more than a request between its pragma and its DROP TABLE.
+func TestLongRebuild(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	mustRun(t, c, populated+"CREATE TABLE filler (a);")
+	want := populatedRows(t, cluster{c})
+	filler := strings.Repeat("INSERT INTO filler VALUES (length('"+strings.Repeat("x", maxScript/100)+"'));\n", 100)
+	for _, tt := range [][3]string{{"NOT NULL", "line 104, INSERT INTO fresh", "[0]"}, {"", "", "[100]"}} {
+		if _, report := importText(t, c, "sql", "a.sql", keysOff+filler+rebuildOf("p", tt[0]), Import{}); !mentions(report, tt[1]) {
+			t.Errorf("the report is %q, want %q", report, tt[1])
+		}
+		expectKept(t, c, want)
+		expectText(t, selectText(t, c, "SELECT count(*) FROM filler"), tt[2])
+	}
+}
+
+// TestFailedCopyOfNewTable checks that a large script does not drop its own table after it has failed to copy the rows.
+func TestFailedCopyOfNewTable(t *testing.T) {
+	t.Parallel()
+	done, report := importText(t, startSQL(t), "sql", "a.sql", populated+rebuildOf("p", "NOT NULL"), Import{limits: inSteps})
+	if done.Written > 0 || !mentions(report, "NOT NULL") {
+		t.Errorf("%+v, %s", done, report)
+	}
+}
+
+// TestInterruptedRebuild interrupts a rebuild at each of its requests, and then runs it again.
+func TestInterruptedRebuild(t *testing.T) {
+	t.Parallel()
+	nodes := startSQLCluster(t)
+	c := nodes.Client()
+	mustRun(t, c, populated)
+	want := populatedRows(t, cluster{c})
+	// After the filler, a full batch would end between DROP TABLE and RENAME.
+	filler := strings.Repeat("UPDATE p SET up = up;", batchRows-4)
+	for script, im := range map[string]Import{
+		keysOff + rebuildOf("p", ""):          {limits: inSteps},
+		keysOff + filler + rebuildOf("p", ""): {limits: noTransaction, KeepOrphans: true},
+	} {
+		im.Into, im.File, im.Report = "sql", writeFile(t, "a.sql", script), io.Discard
+		for lost, interrupted := 1, true; interrupted; lost++ {
+			ctx, cancel := context.WithCancel(t.Context())
+			broken, err := client.Open(client.Config{Endpoints: nodes.URLs(), HTTP: &http.Client{Transport: &lostResponse{lost, cancel}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			im.Client = broken
+			_, err = im.Run(ctx)
+			broken.Close()
+			if interrupted = ctx.Err() != nil; interrupted != (err != nil) {
+				t.Fatalf("request %d: %v", lost, err)
+			}
+			expectKept(t, c, want)
+			im.Client, im.Resume = c, lost%2 == 0
+			if _, err := im.Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			expectKept(t, c, want)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// effects describes how a statement, or an object of the schema, can remove rows.
+type effects struct {
+	deletes  bool // whether it deletes rows, or drops a table or a column
+	drops    bool // whether it drops a table
+	replaces bool // whether it resolves a conflict by deleting a row
+	inserts  bool
+	// onDelete is true for a foreign key that changes its rows when their parent is deleted.
+	onDelete bool
+	// onWrite is true for a trigger or a constraint through which an INSERT or an UPDATE deletes rows.
+	onWrite bool
+}
+
+func effectsOf(sql string) (e effects) {
+	var last [3]string
+	deleteTrigger := false
+	for token := range syntax.Tokens(sql) {
+		if token[0] == '\'' {
+			token = "''" // Text can be long, and is never a keyword.
+		}
+		last = [3]string{last[1], last[2], foldName(token)}
+		switch before, word := last[1], last[2]; {
+		case before == "delete" && word == "from":
+			e.deletes = true
+		case before == "delete" && word == "on":
+			deleteTrigger = true
+		case before == "delete" && (word == "cascade" || word == "set"):
+			e.onDelete = true
+		case before == "drop" && word != "index" && word != "view" && word != "trigger":
+			e.deletes = true
+			e.drops = word == "table"
+		case before == "replace" && (word == "into" || last[0] == "conflict" || last[0] == "or" && word != "("):
+			e.replaces = true
+		}
+		e.inserts = e.inserts || last[2] == "into"
+	}
+	if syntax.FirstWord(sql) == "CREATE" {
+		return effects{onDelete: e.onDelete, onWrite: (e.deletes || e.replaces) && !deleteTrigger}
+	}
+	return e
+}
+
+// A survey tells how a script can remove rows from the cluster. Its positions count statements from 1, and are 0 if the
+// script has no such statement.
+type survey struct {
+	statements int
+	size       int  // the bytes that the statements take in a transaction
+	unfinished bool // whether a transaction is rolled back or left open
+
+	drops        bool // whether a table is dropped
+	lastDeletion int  // the position of the last statement that deletes rows
+	lastRefilled int  // the position of the last such statement that an INSERT follows
+	// unenforced is the line of the first statement that can remove rows while foreign keys are off, or 0.
+	unenforced int
+	// onDelete and onWrite are the effects of all objects in the cluster and in the script.
+	onDelete, onWrite bool
+}
+
+// statementOverhead bounds the bytes that a statement takes in a transaction besides its text.
+const statementOverhead = 8
+
+// survey reads the cluster's schema and the whole script.
+func (im *importer) survey(ctx context.Context) (*survey, error) {
+	objects, err := listSchema(ctx, cluster{im.Client}, "true")
+	if err != nil {
+		return nil, err
+	}
+	s := &survey{}
+	for _, obj := range objects {
+		s.addToSchema(effectsOf(obj.sql))
+	}
+	for in := s.open(im.src); ctx.Err() == nil; {
+		r, err := in.next()
+		if errors.Is(err, io.EOF) {
+			s.unfinished = s.unfinished || in.inTransaction
+			return s, nil
+		} else if err != nil {
+			return nil, err
+		}
+		s.add(r, in.keysOff && !im.KeepOrphans)
+	}
+	return nil, ctx.Err()
+}
+
+// open returns a reader for the surveyed script.
+func (s *survey) open(src *source) *session {
+	return &session{script: newScriptReader(src), strict: s.onDelete && s.drops}
+}
+
+func (s *survey) addToSchema(e effects) {
+	s.onDelete = s.onDelete || e.onDelete
+	s.onWrite = s.onWrite || e.onWrite
+}
+
+func (s *survey) add(r row, keysOff bool) {
+	e := effectsOf(r.stmt.sql)
+	s.addToSchema(e)
+	s.statements++
+	s.size += len(r.stmt.sql) + statementOverhead
+	s.unfinished = s.unfinished || syntax.FirstWord(r.stmt.sql) == "ROLLBACK"
+	s.drops = s.drops || e.drops
+	if e.deletes {
+		s.lastDeletion = s.statements
+	}
+	if e.inserts {
+		s.lastRefilled = s.lastDeletion
+	}
+	if keysOff && s.unenforced == 0 && s.onDelete && (e.deletes || e.replaces || s.onWrite) {
+		s.unenforced = r.line
+	}
+}
+
+// noOperation is a harmless statement that replaces a skipped statement, so that the statement numbers in
+// errors still match the script.
+const noOperation = "PRAGMA defer_foreign_keys=OFF"
+
+// A session is a rowReader that follows the state of a connection through a script. It replaces the statements that
+// would have no effect in SQLite by noOperation. The exception is a pragma that turns foreign keys off inside a
+// transaction, because obeying it can only keep rows.
+type session struct {
+	script rowReader
+	// strict makes PRAGMA defer_foreign_keys count only inside a transaction, as in SQLite.
+	strict bool
+
+	inTransaction bool
+	keysOff       bool
+	beganOff      bool // whether foreign keys were off when the transaction began
+}
+
+func (s *session) next() (row, error) {
+	r, err := s.script.next()
+	switch {
+	case err != nil:
+	case hasNoEffect(r.stmt.sql) || !s.follow(r.stmt.sql):
+		r.stmt.sql = noOperation
+	case !utf8.ValidString(r.stmt.sql):
+		r.err = errNotUTF8
+	}
+	return r, err
+}
+
+// follow updates the state, and reports whether the statement takes effect.
+func (s *session) follow(sql string) bool {
+	c, err := syntax.Classify(sql)
+	if err != nil {
+		return true // The cluster reports the error.
+	}
+	switch c.Verb {
+	case syntax.VerbBegin:
+		s.inTransaction = true
+		s.beganOff = s.keysOff
+	case syntax.VerbCommit:
+		s.inTransaction = false
+	case syntax.VerbDeferForeignKeys:
+		return s.inTransaction || !s.strict
+	case syntax.VerbSetForeignKeys:
+		if c.On && s.inTransaction && s.beganOff {
+			return false
+		}
+		s.keysOff = !c.On
+	}
+	return true
+}
