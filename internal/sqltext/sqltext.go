@@ -1,5 +1,10 @@
-// Package sqltext splits SQL into statements and tokens for the database/sql driver. Unlike
+// Package sqltext reads SQL for the database/sql driver and the shell, which emulate a connection to SQLite. Unlike
 // fsm/sqlite/syntax, it needs only the standard library. FuzzSplit in e2e/sqldriver compares the two.
+//
+//	sqltext.go     statements and tokens
+//	pragma.go      the names and values of pragmas
+//	savepoints.go  the stack of savepoints
+//	rebuild.go     the steps by which a connection replaces a table
 package sqltext
 
 import (
@@ -88,6 +93,9 @@ func (s *Statement) Word(i int) string {
 	}
 	return strings.ToUpper(s.Tokens[i].Text)
 }
+
+// name returns s.Word(i) with its quotes removed.
+func (s *Statement) name(i int) string { return strings.Trim(s.Word(i), "\"'`[]") }
 
 // inTrigger reports whether s is a CREATE TRIGGER that still lacks its "; END".
 func (s *Statement) inTrigger() bool {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // These constants limit the number and the total size of the statements in one request.
@@ -60,6 +61,7 @@ type conn struct {
 
 	tx           *transaction // the open transaction, or nil in autocommit mode
 	keys         keySettings
+	rebuilds     sqltext.Rebuilds
 	lastInsertID int64
 	changes      int64
 }
@@ -173,6 +175,9 @@ func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 			n = batchLen(all)
 			last, err = c.exec(ctx, all[:n])
 		}
+		for i := range n {
+			c.rebuilds.Note(&all[i].Statement, err == nil)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -217,9 +222,12 @@ func (c *conn) query(ctx context.Context, s *statement) (*rows, error) {
 }
 
 // exec runs statements that write. If one fails, none takes effect.
+//
+// DROP TABLE runs with foreign keys off. Programs rebuild a table by copying and dropping it, and expect SQLite's
+// default of foreign keys being off. The drop would otherwise delete the rows that refer to the table.
 func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	keys := c.keys
-	keys.off = keys.off || len(batch) == 1 && batch[0].dropsTable()
+	keys.off = keys.off || len(batch) == 1 && batch[0].DropsTable()
 	request, err := c.sendKeySettings(ctx, keys)
 	if err != nil {
 		return nil, err
@@ -229,7 +237,7 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	for i := range batch {
 		s := &batch[i]
 		c.carryRowID(s)
-		guard := !keys.off && s.dropsTable()
+		guard := !keys.off && s.DropsTable()
 		if guard {
 			request = append(request, keysOff)
 		}
@@ -238,7 +246,7 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 			request = append(request, keysOn)
 		}
 	}
-	results, err := c.runner().ExecAll(ctx, request...)
+	results, err := c.send(ctx, batch, request)
 	if err != nil {
 		return nil, err
 	}
@@ -255,10 +263,25 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	return r, nil
 }
 
-// dropsTable reports whether s is a DROP TABLE, which the driver runs with foreign keys off. Programs
-// rebuild a table by copying and dropping it, and expect SQLite's default of foreign keys being off.
-// KissVDB has them on, so DROP TABLE would otherwise delete the rows that refer to the table.
-func (s *statement) dropsTable() bool { return s.Word(0) == "DROP" && s.Word(1) == "TABLE" }
+// send sends request, which consists of batch and its pragmas, under the rules for a table that is being rebuilt.
+func (c *conn) send(ctx context.Context, batch []statement, request []client.Statement) ([]client.Result, error) {
+	if !c.keys.off {
+		return c.runner().ExecAll(ctx, request...)
+	}
+	texts := make([]sqltext.Statement, len(batch))
+	for i := range batch {
+		texts[i] = batch[i].Statement
+	}
+	if err := c.rebuilds.CheckDrops(texts); err != nil {
+		return nil, refuse(err.Error())
+	}
+	results, err := c.runner().ExecAll(ctx, request...)
+	if c.tx == nil && c.rebuilds.Excuses(texts, err) {
+		request[0] = keysUnchecked // It takes the place of keysOff.
+		return c.caller.ExecAll(ctx, request...)
+	}
+	return results, err
+}
 
 // sendKeySettings sends the foreign key pragmas to the open transaction. Outside a transaction, it returns
 // the pragmas instead, for the caller to put at the start of its request.

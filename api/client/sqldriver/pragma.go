@@ -3,10 +3,10 @@ package sqldriver
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // keySettings holds the pragmas about foreign keys. The nodes forget them at each commit,
@@ -17,9 +17,10 @@ type keySettings struct {
 }
 
 var (
-	keysOff      = client.Statement{SQL: "PRAGMA foreign_keys=OFF"}
-	keysOn       = client.Statement{SQL: "PRAGMA foreign_keys=ON"}
-	keysDeferred = client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"}
+	keysOff       = client.Statement{SQL: "PRAGMA foreign_keys=OFF"}
+	keysOn        = client.Statement{SQL: "PRAGMA foreign_keys=ON"}
+	keysUnchecked = client.Statement{SQL: "PRAGMA foreign_keys=UNCHECKED"}
+	keysDeferred  = client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"}
 )
 
 // since returns the pragmas that bring a node's settings up to date with k. The argument holds the settings
@@ -37,19 +38,9 @@ func (k keySettings) since(sent keySettings) (pragmas []client.Statement) {
 	return pragmas
 }
 
-// pragma parses a PRAGMA statement. It returns the name in lower case, the value in upper case, and whether
-// a value was given.
-func (s *statement) pragma() (name, value string, set bool) {
-	i := 1
-	if s.Word(2) == "." {
-		i = 3
-	}
-	return strings.ToLower(s.name(i)), s.name(i + 2), len(s.Tokens) > i+2
-}
-
 // pragmaKind returns how a PRAGMA is run.
 func (s *statement) pragmaKind() kind {
-	switch name, value, set := s.pragma(); {
+	switch name, value, set := s.Pragma(); {
 	case name == "foreign_keys", name == "defer_foreign_keys", name == "busy_timeout", name == "journal_mode",
 		isIgnored(name, value, set):
 		return setting
@@ -78,11 +69,6 @@ func isIgnored(name, value string, set bool) bool {
 	return false
 }
 
-// isOn reports whether a value in upper case turns a pragma on.
-func isOn(value string) bool {
-	return slices.Contains([]string{"ON", "YES", "TRUE"}, value) || value >= "1" && value < ":"
-}
-
 // isOff reports whether a value in upper case turns a pragma off explicitly.
 func isOff(value string) bool { return slices.Contains([]string{"0", "OFF", "NO", "FALSE"}, value) }
 
@@ -99,8 +85,8 @@ func (c *conn) setBusyTimeout(timeout time.Duration) {
 
 // set runs a PRAGMA that the driver handles itself, such as busy_timeout. It sends no request.
 func (c *conn) set(s *statement) *rows {
-	name, value, set := s.pragma()
-	on := isOn(value)
+	name, value, set := s.Pragma()
+	on := sqltext.IsOn(value)
 	flag := func(on bool) *rows {
 		if on {
 			return singleValue(name, "1")
@@ -119,6 +105,9 @@ func (c *conn) set(s *statement) *rows {
 	case name == "foreign_keys" && !set:
 		return flag(!c.keys.off)
 	case name == "foreign_keys" && c.tx == nil: // SQLite ignores this pragma within a transaction.
+		if !on && !c.keys.off {
+			c.rebuilds.KeysTurnedOff()
+		}
 		c.keys.off = !on
 	case name == "defer_foreign_keys" && !set:
 		return flag(c.keys.deferred)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // source is a parsed data source name.
@@ -151,7 +152,7 @@ func (s *source) setPragma(name, value string) error {
 	case "journal_mode":
 		return nil
 	case "foreign_keys":
-		if !isOn(value) {
+		if !sqltext.IsOn(value) {
 			return errors.New("KissVDB always enforces foreign keys: remove the option")
 		}
 		return nil

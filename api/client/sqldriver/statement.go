@@ -27,9 +27,6 @@ func split(text string) (all []statement) {
 	return all
 }
 
-// name returns s.Word(i) with its quotes removed.
-func (s *statement) name(i int) string { return strings.Trim(s.Word(i), "\"'`[]") }
-
 // verb returns the statement's first word, skipping a leading WITH clause.
 func (s *statement) verb() string {
 	if verb := s.Word(0); verb != "WITH" {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // trustOpen is how long after a successful call the driver assumes, without a ping, that a transaction is
@@ -22,7 +22,7 @@ type transaction struct {
 	keys      keySettings // the foreign key settings already sent in this transaction
 	confirmed time.Time   // when the last call succeeded, or zero if it failed
 
-	savepoints []string
+	savepoints sqltext.Savepoints
 	// implicit is set if SAVEPOINT began the transaction. Releasing that savepoint commits the transaction.
 	implicit bool
 }
@@ -140,18 +140,12 @@ func (c *conn) savepoint(ctx context.Context, s *statement, cmd command) error {
 
 // track updates the stack of savepoints after a statement that has succeeded.
 func (t *transaction) track(cmd command) {
-	if cmd.action == actSavepoint {
-		t.savepoints = append(t.savepoints, cmd.name)
-		return
-	}
-	for i, name := range slices.Backward(t.savepoints) {
-		if name != cmd.name {
-			continue
-		}
-		if cmd.action == actRollbackTo {
-			i++ // ROLLBACK TO keeps the savepoint itself.
-		}
-		t.savepoints = t.savepoints[:i]
-		return
+	switch cmd.action {
+	case actSavepoint:
+		t.savepoints = t.savepoints.Add(cmd.name)
+	case actRollbackTo:
+		t.savepoints = t.savepoints.RollbackTo(cmd.name)
+	default:
+		t.savepoints = t.savepoints.Release(cmd.name)
 	}
 }
