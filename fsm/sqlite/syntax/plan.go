@@ -40,10 +40,11 @@ func Plan(x *record.SQLExec, open bool) error {
 
 // plan is the state of Plan between two statements.
 type plan struct {
-	multi  bool
-	open   bool
-	inTx   bool // between BEGIN and COMMIT
-	script bool // the request must become a script
+	multi   bool
+	open    bool
+	inTx    bool // between BEGIN and COMMIT
+	script  bool // the request must become a script
+	keysOff bool // the last PRAGMA foreign_keys outside BEGIN and COMMIT has turned them off
 }
 
 // ErrTxControl refuses a single statement that begins or ends a transaction or a savepoint.
@@ -113,13 +114,11 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 		return p.set(s, record.SQLSkip)
 	case value == "":
 		p.script = p.script || p.multi // Only a script can return the rows of a pragma.
-	case name == "foreign_keys" && isOn(value):
-		return p.set(s, record.SQLForeignKeysOn)
+	case name == "foreign_keys" && (lasts || isOn(value)):
+		return p.set(s, p.foreignKeys(isOn(value)))
 	case name == "defer_foreign_keys" && !isOn(value), name == "legacy_alter_table" && !isOn(value):
 		// Turning these pragmas off can be skipped, because every request starts with them off.
 		return p.set(s, record.SQLSkip)
-	case name == "foreign_keys" && lasts:
-		return p.set(s, record.SQLForeignKeysOff)
 	case name == "defer_foreign_keys" && lasts:
 		return p.set(s, record.SQLDeferForeignKey)
 	case name == "foreign_keys" || name == "defer_foreign_keys":
@@ -128,6 +127,21 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 		p.script = p.script || p.multi
 	}
 	return nil
+}
+
+// foreignKeys returns the action of PRAGMA foreign_keys. SQLite ignores the pragma between BEGIN and COMMIT. Here it
+// can turn foreign keys off there, but they are never on where SQLite has them off, since their actions delete rows.
+func (p *plan) foreignKeys(on bool) record.SQLAction {
+	if !p.inTx {
+		p.keysOff = !on
+	}
+	switch {
+	case !on:
+		return record.SQLForeignKeysOff
+	case p.keysOff:
+		return record.SQLSkip
+	}
+	return record.SQLForeignKeysOn
 }
 
 // Unquoted returns a name or string without its quotes, if there are any.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // parsePragma returns the name of a pragma and the value that it sets, both in lower case.
@@ -96,10 +98,4 @@ func IsDatabaseList(sql string) bool {
 }
 
 // isOn parses a boolean value like SQLite.
-func isOn(value string) bool {
-	switch value {
-	case "on", "yes", "true":
-		return true
-	}
-	return value != "" && value[0] >= '1' && value[0] <= '9'
-}
+func isOn(value string) bool { return sqltext.IsOn(strings.TrimPrefix(value, "+")) }
