@@ -11,6 +11,7 @@
 //	ask.go, embed.go        doc ask, embed
 //	sql.go                  sql, for statements and scripts
 //	sqltx.go                sql, for transactions and savepoints
+//	sqlconn.go              sql, for the foreign keys of a connection
 //	sqllive.go              sql --live
 //	shell.go, prompt.go     sql, as an interactive shell
 //	deploy.go               deploy
@@ -27,6 +28,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // A Session holds the client and the standard streams of a command.
@@ -45,10 +47,9 @@ type Session struct {
 	// an [*ExitError].
 	Spawn func(ctx context.Context, sub Subprocess) error
 
-	tx *client.SQLTx // the open SQL transaction, or nil
-	// keysOff is true after the user has typed PRAGMA foreign_keys=OFF outside a transaction. The pragma is
-	// then sent again with each later write or transaction.
-	keysOff bool
+	tx       *client.SQLTx // the open SQL transaction, or nil
+	conn     connection
+	rebuilds sqltext.Rebuilds
 }
 
 // An ArgumentError reports an invalid argument or flag.

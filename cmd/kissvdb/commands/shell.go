@@ -135,7 +135,7 @@ func (s *Session) runLine(ctx context.Context, text string) error {
 	if command := strings.TrimSpace(text); strings.HasPrefix(command, ".") {
 		return s.dotCommand(ctx, command)
 	}
-	return s.runSQL(ctx, text, nil)
+	return s.runConnected(ctx, text)
 }
 
 // bareCommand matches exit, quit, help and \q, which other SQL shells accept without a leading dot.
@@ -201,12 +201,12 @@ func isComplete(text string) bool {
 	if !syntax.Complete(text) {
 		return false
 	}
-	statements, err := syntax.Split(text)
-	if err != nil || len(statements) == 0 {
-		return true
+	statements, err := splitScript(text)
+	var c connection
+	for _, statement := range statements {
+		c = c.after(statement)
 	}
-	begins := hasVerb(string(statements[0].SQL), "BEGIN")
-	return !begins || endsTransaction(classOf(string(statements[len(statements)-1].SQL)).Verb)
+	return err != nil || !c.inTransaction()
 }
 
 // hasVerb reports whether a statement starts with one of verbs.
@@ -242,7 +242,7 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 		if err != nil {
 			return err
 		}
-		return s.runSQL(ctx, string(script), nil)
+		return s.runConnected(ctx, string(script))
 	}
 	return &ArgumentError{name, "is not known; .help lists the commands"}
 }

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // SQL runs SQL statements, or starts an interactive SQL shell.
@@ -118,6 +119,9 @@ func (s *Session) params(argument string) ([]any, error) {
 // runSQL runs a statement or a script, and prints the results.
 func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	statements, err := splitScript(text)
+	if kept := s.conn.keepKeysOff(statements); !slices.Equal(kept, statements) {
+		statements, text = kept, strings.Join(kept, ";\n")
+	}
 	switch {
 	case len(statements) == 1 && isControl(statements[0]):
 		return &ArgumentError{"<statement>",
@@ -132,7 +136,7 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	}
 	text = statements[0]
 	if hasVerb(text, "INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER") ||
-		writingPragma.MatchString(text) {
+		isWritingPragma(text) {
 		return s.execSQL(ctx, text, params, false)
 	}
 	err = s.querySQL(ctx, text, params)
@@ -143,9 +147,12 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	return err
 }
 
-// writingPragma matches the PRAGMA statements that set a value and therefore cannot be sent as read-only
-// queries.
-var writingPragma = regexp.MustCompile(`(?i)^PRAGMA\s+(\w*foreign_keys|user_version|application_id)\s*[=(]`)
+// isWritingPragma reports whether statement is a PRAGMA that sets a value and therefore cannot be sent as a read-only
+// query.
+func isWritingPragma(statement string) bool {
+	verb := classOf(statement).Verb
+	return verb == syntax.VerbPragma || verb == syntax.VerbSetForeignKeys || verb == syntax.VerbDeferForeignKeys
+}
 
 // An sqlRunner runs SQL. Both the client and an open transaction implement it.
 type sqlRunner interface {
@@ -184,8 +191,9 @@ func (s *Session) querySQL(ctx context.Context, text string, params []any) error
 
 // execSQL runs a statement that writes, or a script, and prints the results.
 func (s *Session) execSQL(ctx context.Context, text string, params []any, script bool) error {
-	if s.keysOff && s.tx == nil {
-		text, script = foreignKeysOff+";\n"+text, true
+	if s.tx == nil {
+		pragmas := s.conn.takePragmas()
+		text, script = pragmas+text, script || pragmas != ""
 	}
 	if script {
 		result, err := s.script(ctx, text, params)

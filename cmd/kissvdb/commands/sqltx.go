@@ -11,8 +11,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-const foreignKeysOff = "PRAGMA foreign_keys=OFF"
-
 var (
 	errNested  = &ArgumentError{"BEGIN", "a transaction is open already; SAVEPOINT nests one"}
 	errUnended = &ArgumentError{"BEGIN", "has no COMMIT or ROLLBACK; nothing was run"}
@@ -70,18 +68,37 @@ func (s *Session) runTyped(ctx context.Context, text string) error {
 		step, statements = firstStep(statements)
 		if isControl(step) {
 			err = s.control(ctx, step)
-		} else if c := classOf(step); c.Verb == syntax.VerbSetForeignKeys && s.tx == nil {
-			s.keysOff = !c.On
 		} else {
-			err = s.runSQL(ctx, step, nil)
+			err = s.runConnected(ctx, step)
 		}
 	}
 	return err
 }
 
-// control runs a transaction control statement, such as BEGIN, COMMIT or SAVEPOINT, and updates s.tx.
+// control runs a transaction control statement, such as BEGIN, COMMIT or SAVEPOINT, and updates s.tx and s.conn.
 func (s *Session) control(ctx context.Context, statement string) error {
+	err := s.sendControl(ctx, statement)
+	switch {
+	case s.tx == nil:
+		s.conn = s.conn.after("ROLLBACK")
+	case err == nil:
+		s.conn = s.conn.after(statement)
+	}
+	return err
+}
+
+// sendControl sends a transaction control statement, and updates s.tx. As in SQLite, a SAVEPOINT outside a transaction
+// begins one, and releasing that savepoint commits it.
+func (s *Session) sendControl(ctx context.Context, statement string) error {
 	c := classOf(statement)
+	if c.Verb == syntax.VerbSavepoint && s.tx == nil {
+		if err := s.begin(ctx, client.Deferred); err != nil {
+			return err
+		}
+	}
+	if c.Verb == syntax.VerbRelease && s.conn.inTransaction() && !s.conn.after(statement).inTransaction() {
+		c.Verb = syntax.VerbCommit
+	}
 	switch tx := s.tx; {
 	case c.Verb == syntax.VerbBegin && tx != nil:
 		return errNested
@@ -113,8 +130,8 @@ func (s *Session) begin(ctx context.Context, mode client.SQLMode) error {
 	if err != nil {
 		return err
 	}
-	if s.keysOff {
-		if _, err := tx.Exec(ctx, foreignKeysOff); err != nil {
+	if pragmas := s.conn.takePragmas(); pragmas != "" {
+		if _, err := tx.Script(ctx, pragmas, nil); err != nil {
 			return errors.Join(err, tx.Rollback(ctx))
 		}
 	}

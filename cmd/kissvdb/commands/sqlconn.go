@@ -1,0 +1,135 @@
+package commands
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
+)
+
+const (
+	foreignKeysOn        = "PRAGMA foreign_keys=ON"
+	foreignKeysOff       = "PRAGMA foreign_keys=OFF"
+	deferForeignKeys     = "PRAGMA defer_foreign_keys=ON"
+	foreignKeysUnchecked = "PRAGMA foreign_keys=UNCHECKED"
+)
+
+// A connection is the state that SQLite would keep from one statement to the next. The nodes forget PRAGMA foreign_keys
+// at each commit, so the command sends it again with each write or transaction.
+type connection struct {
+	keysOff    bool
+	deferred   bool // PRAGMA defer_foreign_keys waits for the next write or transaction.
+	begun      bool // BEGIN has opened a transaction.
+	savepoints sqltext.Savepoints
+}
+
+func (c connection) inTransaction() bool { return c.begun || len(c.savepoints) > 0 }
+
+// takePragmas returns the script with which the next transaction must begin, which may be empty.
+func (c *connection) takePragmas() (script string) {
+	if c.keysOff {
+		script += foreignKeysOff + ";\n"
+	}
+	if c.deferred {
+		script += deferForeignKeys + ";\n"
+	}
+	c.deferred = false
+	return script
+}
+
+// after returns the state after a statement has succeeded.
+func (c connection) after(statement string) connection {
+	if !isControl(statement) && !setsForeignKeys(statement) {
+		return c
+	}
+	switch class := classOf(statement); class.Verb {
+	case syntax.VerbBegin:
+		c.begun = true
+	case syntax.VerbCommit, syntax.VerbRollback:
+		c.begun, c.savepoints = false, nil
+	case syntax.VerbSavepoint:
+		c.savepoints = c.savepoints.Add(class.Name)
+	case syntax.VerbRelease:
+		c.savepoints = c.savepoints.Release(class.Name)
+	case syntax.VerbRollbackTo:
+		c.savepoints = c.savepoints.RollbackTo(class.Name)
+	case syntax.VerbSetForeignKeys:
+		if !c.inTransaction() {
+			c.keysOff = !class.On
+		}
+	}
+	return c
+}
+
+func setsForeignKeys(statement string) bool {
+	return hasVerb(statement, "PRAGMA") && classOf(statement).Verb == syntax.VerbSetForeignKeys
+}
+
+// keepKeysOff returns statements with OFF in place of each PRAGMA foreign_keys=ON that SQLite would ignore, because
+// its transaction began with foreign keys off.
+func (c connection) keepKeysOff(statements []string) []string {
+	kept := slices.Clone(statements)
+	for i, statement := range statements {
+		c = c.after(statement)
+		if c.keysOff && setsForeignKeys(statement) && classOf(statement).On {
+			kept[i] = foreignKeysOff
+		}
+	}
+	return kept
+}
+
+// runConnected is like runSQL, for a text that other texts may follow, as in the shell.
+func (s *Session) runConnected(ctx context.Context, text string) (err error) {
+	request := sqltext.Split(text)
+	if err := s.rebuilds.CheckDrops(request); err != nil {
+		return err
+	}
+	switch class := classOf(text); {
+	case s.tx == nil && class.Verb == syntax.VerbSetForeignKeys: // It takes effect in note.
+	case s.tx == nil && class.Verb == syntax.VerbDeferForeignKeys:
+		s.conn.deferred = class.On
+	default:
+		err = s.runSQL(ctx, s.guardDrops(text, request), nil)
+	}
+	if s.tx == nil && s.conn.keysOff && s.rebuilds.Excuses(request, err) {
+		err = s.runSQL(ctx, foreignKeysUnchecked+";\n"+text, nil)
+	}
+	s.note(request, err == nil)
+	return err
+}
+
+// guardDrops returns text, whose statements are in request, with foreign keys off for the drops that need that.
+func (s *Session) guardDrops(text string, request []sqltext.Statement) string {
+	var guarded []string
+	c := s.conn
+	for _, statement := range request {
+		c = c.after(statement.SQL)
+		if !c.keysOff && s.rebuilds.DropsSetAside(&statement) {
+			guarded = append(guarded, foreignKeysOff, statement.SQL, foreignKeysOn)
+		} else {
+			guarded = append(guarded, statement.SQL)
+		}
+	}
+	if len(guarded) == len(request) {
+		return text
+	}
+	return strings.Join(guarded, ";\n")
+}
+
+// note records what a request means for later ones. A request that has failed can turn foreign keys off but not on,
+// because SQLite might have stopped between the two pragmas.
+func (s *Session) note(request []sqltext.Statement, ok bool) {
+	c := s.conn
+	for _, statement := range request {
+		c = c.after(statement.SQL)
+		if c.keysOff && !s.conn.keysOff {
+			s.rebuilds.KeysTurnedOff()
+		}
+		if ok || c.keysOff {
+			s.conn.keysOff = c.keysOff
+		}
+		s.rebuilds.Note(&statement, ok)
+	}
+}
