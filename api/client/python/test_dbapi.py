@@ -229,6 +229,14 @@ class DBAPITest(unittest.TestCase):
         self.assertRaises(dbapi.IntegrityError, self.db.execute, "INSERT INTO child VALUES (9)")
         self.db.rollback()
 
+    def test_drop_does_not_cascade_after_a_pragma_that_sqlite3_ignores(self) -> None:
+        db = self.connect()
+        db.executescript("INSERT INTO parent VALUES (1, 1); INSERT INTO child VALUES (1)")
+        db.execute("PRAGMA foreign_keys=OFF")
+        db.autocommit = False
+        db.executescript("PRAGMA foreign_keys=ON; DROP TABLE parent")
+        self.assertEqual(db.execute("SELECT * FROM child").fetchall(), [(1,)])
+
     def test_large_results(self):
         numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 12000) SELECT "
         # The overflow occurs only in the last row of the result.

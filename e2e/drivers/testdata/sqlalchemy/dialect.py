@@ -5,6 +5,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import sqlalchemy as sa
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
 from sqlalchemy.orm import Session, declarative_base
 
 URL = sys.argv.pop()
@@ -58,6 +60,21 @@ class DialectTest(unittest.TestCase):
             with connection.begin():
                 connection.execute(sa.insert(Counter).values(n=2))
         self.assertEqual(self.counts(), [0, 2])
+
+    def test_batch_mode_under_autocommit(self) -> None:
+        for pragma in ("PRAGMA optimize", "PRAGMA foreign_keys=OFF"):
+            engine = sa.create_engine(URL, isolation_level="AUTOCOMMIT")
+            with self.subTest(pragma), engine.connect() as connection:
+                run = connection.exec_driver_sql
+                run("CREATE TABLE child (id REFERENCES counters (id) ON DELETE CASCADE)")
+                run("INSERT INTO child SELECT id FROM counters")
+                self.assertRaises(sa.exc.IntegrityError, run, "DROP TABLE counters")
+                run(pragma)
+                operations = Operations(MigrationContext.configure(connection))
+                with operations.batch_alter_table("counters") as batch:
+                    batch.alter_column("n", nullable=False)
+                self.assertEqual(run("SELECT n FROM child JOIN counters USING (id)").all(), [(0,)])
+                run("DROP TABLE child")
 
     def test_urls(self):
         def arguments(url):

@@ -45,11 +45,17 @@ class Statement:
     def is_dml(self) -> bool:
         return self.verb in ("INSERT", "UPDATE", "DELETE", "REPLACE")
 
+    @property
+    def drops_table(self) -> bool:
+        return self.head[:2] == ("DROP", "TABLE")
+
     def pragma(self) -> Tuple[str, str]:
         """Return the name of a pragma and the first token of its value, if it has one."""
         rest = self.head[3:] if self.head[2:3] == (".",) else self.head[1:]
-        name, _, value, *_ = (*rest, "", "", "")
-        return unquote(name), unquote(value)
+        name, _, value, *_ = (*(word for word in rest if word != "+"), "", "", "")
+        if not value:
+            return unquote(name), ""
+        return unquote(name), unquote(value) or "0"  # SQLite takes an empty string for 0.
 
 
 def unquote(token: str) -> str:

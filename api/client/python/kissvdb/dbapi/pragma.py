@@ -1,4 +1,6 @@
-"""Pragmas that cannot change a result. See api/client/testdata/pragmas.json for examples."""
+"""The meaning of pragmas. See api/client/testdata/pragmas.json for examples."""
+
+import re
 
 _MAINTENANCE = {"INCREMENTAL_VACUUM", "OPTIMIZE", "SHRINK_MEMORY", "WAL_CHECKPOINT"}
 
@@ -8,6 +10,15 @@ _TUNING = """ANALYSIS_LIMIT AUTO_VACUUM CACHE_SIZE CACHE_SPILL CHECKPOINT_FULLFS
 
 _ALWAYS_OFF = """CASE_SENSITIVE_LIKE IGNORE_CHECK_CONSTRAINTS LEGACY_ALTER_TABLE QUERY_ONLY
     RECURSIVE_TRIGGERS""".split()
+
+
+def is_on(value: str) -> bool:
+    """Report whether a value turns a pragma on. SQLite takes a number beyond 32 bits for zero."""
+    match = re.match("0X([0-9A-F]+)|[0-9]+", value)
+    if not match:
+        return value in ("ON", "YES", "TRUE")
+    number = int(match[0], 16 if match[1] else 10)
+    return 0 < number < 2**31
 
 
 def is_ignored(name: str, value: str) -> bool:

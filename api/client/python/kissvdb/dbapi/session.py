@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 import sqlite3
 import threading
 from contextlib import contextmanager, suppress
-from typing import Any, Dict, Iterator, List, Optional
+from typing import Any, Dict, Iterable, Iterator, List, Optional
 
 from ..errors import Conflict, Error, InvalidRequest, Unavailable, new_error
 from ..models import TTL
@@ -15,7 +14,8 @@ from ..transport import run
 from .control import Control, parse_control
 from .keeper import keep_alive
 from .parse import Statement, all_tokens
-from .pragma import is_ignored
+from .pragma import is_ignored, is_on
+from .rebuild import Rebuilds
 
 Body = Dict[str, Any]  # the JSON body of a request or response
 
@@ -42,6 +42,7 @@ class Session:
         self._foreign_keys: Optional[bool] = None  # None until the program sets the pragma
         self._defer_foreign_keys = False
         self._pragmas: Dict[str, bool] = {}  # the pragma values in effect in this transaction
+        self._rebuilds = Rebuilds()
 
     # Transactions
 
@@ -142,7 +143,8 @@ class Session:
         If a write is refused, the earlier writes take effect, as if they had been sent one by one.
         """
         try:
-            results = self._write({"statements": bodies})["results"]
+            with self._noting(dict.fromkeys(body["sql"] for body in bodies)):
+                results = self._write({"statements": bodies})["results"]
         except InvalidRequest as error:
             if error.operation:
                 with suppress(Conflict):  # The refusal may have ended the transaction.
@@ -162,7 +164,8 @@ class Session:
         return self._write_one(statement, body)
 
     def _write_one(self, statement: Statement, body: Body) -> Body:
-        result = self._write(body, drops=statement.head[:2] == ("DROP", "TABLE"))
+        with self._noting([statement.sql]):
+            result = self._write_step(statement, body)
         self.total_changes += result["rows_affected"]
         inserted = statement.verb in ("INSERT", "REPLACE") and result["rows_affected"]
         # A last_insert_id of 0 usually means that no row was inserted, but 0 is also a valid rowid.
@@ -170,13 +173,43 @@ class Session:
             self.last_rowid = result["last_insert_id"]
         return result
 
-    def _write(self, body: Body, drops: bool = False) -> Body:
-        """Send a write under the pragmas of the connection.
+    @contextmanager
+    def _noting(self, writes: Iterable[str]) -> Iterator[None]:
+        """Record the outcome of the writes that the block sends."""
+        ok = False
+        try:
+            yield
+            ok = True
+        finally:
+            for sql in writes:
+                self._rebuilds.note(sql, ok)
+
+    def _write_step(self, statement: Statement, body: Body) -> Body:
+        """Send a write that may be a step of a rebuild.
 
         Programs for sqlite3 expect foreign keys to be off by default, and rebuild a table by
         dropping it. That must not cascade to the rows that refer to it.
         """
-        enforce = not drops if self._foreign_keys is None else self._foreign_keys
+        keys_off = self._foreign_keys is False
+        guarded = False
+        if statement.drops_table:
+            guarded = not self._foreign_keys or self._rebuilds.is_set_aside(statement)
+            if keys_off:
+                self._rebuilds.check_drop(statement)
+        try:
+            return self._write(body, guarded)
+        except Error as error:
+            if self.transaction or self._foreign_keys:
+                raise
+            if not self._rebuilds.excuses(statement, error, keys_off):
+                raise
+        with self._atomically() as transaction:
+            run(transaction.execute({"sql": "PRAGMA foreign_keys=UNCHECKED"}))
+            return dict(run(transaction.execute(body)))
+
+    def _write(self, body: Body, guarded: bool = False) -> Body:
+        """Send a write under the pragmas of the connection, or if guarded, without foreign keys."""
+        enforce = self._foreign_keys is not False and not guarded
         if enforce and not self.transaction:
             return dict(run(self._statements.execute(body)))
         pragmas = {"foreign_keys": enforce, "defer_foreign_keys": self._defer_foreign_keys}
@@ -203,7 +236,9 @@ class Session:
 
     def _pragma(self, statement: Statement, body: Body) -> Body:
         name, value = statement.pragma()
-        on = re.match(r"[1-9]|(ON|YES|TRUE)$", value) is not None
+        on = is_on(value)
+        if name == "LEGACY_ALTER_TABLE" and value:
+            self._rebuilds.legacy = on
         if name in ("FOREIGN_KEYS", "DEFER_FOREIGN_KEYS") and not value:
             enforced = self._foreign_keys is not False
             on = enforced if name == "FOREIGN_KEYS" else self._defer_foreign_keys
@@ -211,8 +246,7 @@ class Session:
         if name == "BUSY_TIMEOUT":
             return self._busy_timeout(value)
         if name == "FOREIGN_KEYS":
-            if not self.transaction:  # SQLite ignores this pragma within a transaction.
-                self._foreign_keys = on
+            self._set_foreign_keys(on)
         elif name == "DEFER_FOREIGN_KEYS":
             self._defer_foreign_keys = on
         elif name == "JOURNAL_MODE":
@@ -223,6 +257,15 @@ class Session:
         elif not is_ignored(name, value):
             return self._read(statement, body)
         return {}
+
+    def _set_foreign_keys(self, on: bool) -> None:
+        if self.transaction:
+            return  # SQLite ignores this pragma within a transaction.
+        was_off = self._foreign_keys is False
+        if not on and not was_off:
+            self._rebuilds.keys_turned_off()
+        # Without autocommit, sqlite3 is always in a transaction, so its drops still do not cascade.
+        self._foreign_keys = None if on and was_off and not self.autocommit else on
 
     def _busy_timeout(self, value: str) -> Body:
         if value:  # As in SQLite, anything but a positive number means 0.
