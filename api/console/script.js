@@ -71,6 +71,37 @@ function unquote(name) {
   return '\'"`'.includes(quote) ? name.slice(1, -1).split(quote + quote).join(quote) : name;
 }
 
+/** Returns the pragma that a statement sets, and its value as a boolean. The name is empty for other statements.
+ *  @type {(tokens: string[]) => {name: string, on: boolean}} */
+export function setting(tokens) {
+  const rest = tokens[0] === 'pragma' ? tokens.slice(tokens[2] === '.' ? 3 : 1) : [];
+  const [name, , value] = rest.filter(token => token !== '+').map(unquote);
+  if (value === undefined) return { name: '', on: false };
+  const number = /^\d/.test(value) ? parseInt(value) : 0;
+  return { name, on: ['on', 'yes', 'true'].includes(value) || (number > 0 && number < 2 ** 31) };
+}
+
+/** Returns whether a text begins with a pragma that decides what happens to references.
+ *  @param {string} text */
+export function setsReferences(text) {
+  const [first] = statements(text);
+  return ['foreign_keys', 'defer_foreign_keys', 'legacy_alter_table'].includes(setting(first?.tokens ?? []).name);
+}
+
+/** Returns the table of a DROP TABLE, or an empty string for other statements.
+ *  @param {string[]} tokens */
+export function droppedTable(tokens) {
+  return tokens[0] === 'drop' && tokens[1] === 'table' ? unquote(tokens[tokens.length - 1]) : '';
+}
+
+/** Returns the names after FROM in an INSERT or a CREATE TABLE.
+ *  @param {string[]} tokens */
+export function copiedTables(tokens) {
+  if (!tokens.includes('into') && !tokens.includes('table')) return [];
+  const names = tokens.map((token, i) => (token === 'from' ? tokens[tokens[i + 2] === '.' ? i + 3 : i + 1] : ''));
+  return names.filter(Boolean).map(unquote);
+}
+
 /** Splits `text` at the statements that control a transaction. An invalid control statement counts as `other`, and is
  *  left for the node to reject.
  *  @param {string} text */

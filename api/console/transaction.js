@@ -1,3 +1,4 @@
+import { Connection } from './connection.js';
 import { report } from './dialog.js';
 import { h, show } from './dom.js';
 import { t, time } from './i18n.js';
@@ -18,6 +19,7 @@ const LIFETIME = 300_000;
  */
 export class Transaction {
   element = h('div', { class: 'transaction', role: 'status', hidden: true });
+  connection = new Connection();
   /** @type {{id: string, began: number, abandon: () => void} | undefined} */ #open;
   #lost = false;
   #timer = 0;
@@ -106,7 +108,11 @@ export class Transaction {
   async #control({ verb, sql, mode }) {
     if (verb === 'begin') return this.#begin(mode);
     if (verb === 'rollback' && this.#lost) return this.#close();
-    if (!this.#open && !this.#lost) throw new Error(t('No transaction is open. BEGIN opens one.'));
+    if (!this.#open && !this.#lost) {
+      // In SQLite, SAVEPOINT begins a transaction, so the statements that follow are meant for one.
+      if (verb === 'savepoint') this.#end(t('The transaction could not begin.'), true);
+      throw new Error(t('No transaction is open. BEGIN opens one.'));
+    }
     if (verb !== 'commit' && verb !== 'rollback') {
       return this.#use(transaction => session.db.call('POST', '/v1/sql/exec', { body: { sql, transaction } }));
     }
@@ -136,6 +142,12 @@ export class Transaction {
     this.#open = { id: transaction, began, abandon: session.beacon('/v1/sql/rollback', { transaction }) };
     this.#lost = false;
     if (this.#signal.aborted) this.#abandon();
+    for (const sql of this.connection.takePragmas()) {
+      await session.db.call('POST', '/v1/sql/exec', { body: { sql, transaction } }).catch(error => {
+        this.#abandon();
+        throw error;
+      });
+    }
     this.#showOpen();
   }
 

@@ -4,7 +4,7 @@ import { h, show } from '../dom.js';
 import { drafts } from '../drafts.js';
 import { sqlImportButton } from '../importcommand.js';
 import { fill } from '../list.js';
-import { destructive, endsWithRows, steps } from '../script.js';
+import { destructive, endsWithRows, setsReferences, steps } from '../script.js';
 import { session } from '../session.js';
 import { listTables } from '../tables/schema.js';
 import { tableEntry } from '../tables/structure.js';
@@ -113,6 +113,8 @@ export async function sql(page) {
   page.signal.addEventListener('abort', () => showing.abort());
   const transaction = new Transaction(page.signal, () => refreshSchema());
   page.guard(() => (transaction.isOpen ? t('The open transaction will be rolled back.') : undefined));
+  /** @type {(statement: string, id?: string) => Promise<Result>} */
+  const execute = (statement, id) => send(statement, transaction.connection, id);
 
   /** Runs a statement and shows its result.
    *  @param {string} statement
@@ -174,7 +176,7 @@ export async function sql(page) {
   show(page.root, h('div', { class: 'sql' },
     h('aside', {}, h('h2', {}, t('Tables')), schema,
       h('details', { open: true }, h('summary', {}, t('History')), history)),
-    h('section', {}, transaction.element, code.element,
+    h('section', {}, transaction.element, transaction.connection.element, code.element,
       h('footer', {}, facts, h('button', { onclick: () => run(chosen(), explain) }, t('Explain')), button), result)));
   code.field.focus();
   await readSchema().catch(error => {
@@ -189,17 +191,19 @@ const READS = /^(\s|--.*\n|\/\*[^]*?\*\/)*(SELECT|WITH|VALUES|EXPLAIN|PRAGMA)\b/
 /**
  * Runs a statement as a query, or if it writes, as a script.
  * @param {string} statement
+ * @param {import('../connection.js').Connection} connection
  * @param {string} [transaction]
  * @returns {Promise<Result>}
  */
-async function execute(statement, transaction) {
+async function send(statement, connection, transaction) {
+  if (!transaction && connection.set(statement)) return { columns: [], rows: [], changed: 0 };
   try {
-    if (READS.test(statement)) return await query(statement, transaction);
+    if (READS.test(statement) && !setsReferences(statement)) return await query(statement, transaction);
   } catch (/** @type {any} */ error) {
     if (error.code !== 'invalid_argument' && !/;\s*\S/.test(statement)) throw error;
   }
-  const body = { sql: statement, script: true, transaction, ...FORMAT };
-  const { results = [], rows_affected } = await session.db.call('POST', '/v1/sql/exec', { body });
+  const { results = [], rows_affected } = await connection.run(statement, !!transaction, sql =>
+    session.db.call('POST', '/v1/sql/exec', { body: { sql, script: true, transaction, ...FORMAT } }));
   const result = results.filter((/** @type {any} */ result) => result.columns).at(-1);
   return { columns: [], rows: [], ...result, changed: rows_affected };
 }
