@@ -57,7 +57,7 @@ export class Connection {
     const copied = all.flatMap(({ tokens }) => copiedTables(tokens));
     for (const table of copied) this.#uncopied.delete(table);
     if (all.some(({ tokens }) => this.#uncopied.delete(droppedTable(tokens)))) {
-      throw new Error(t('Copying the rows of this table has failed. Copy them first, or run DROP again to discard them.'));
+      throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
     }
     const { script, off } = this.#plan(all, open);
     try {
@@ -71,7 +71,7 @@ export class Connection {
   }
 
   /**
-   * Returns statements in which foreign keys are never on where SQLite has them off, and whether they are off at the end.
+   * Returns statements in which foreign keys are never on where SQLite has them off, and whether they end up off.
    * OFF takes effect at once, because if the script fails, SQLite might have stopped before the next ON.
    * @param {{tokens: string[], sql: string}[]} all
    * @param {boolean} open

@@ -192,7 +192,7 @@ export const spanish = {
   'Rows changed: {count} · {ms} ms': 'Filas cambiadas: {count} · {ms} ms',
   'Done · {ms} ms': 'Hecho · {ms} ms',
   'Foreign keys are off until you run PRAGMA foreign_keys=ON.': 'Las claves foráneas están desactivadas hasta que ejecute PRAGMA foreign_keys=ON.',
-  'Copying the rows of this table has failed. Copy them first, or run DROP again to discard them.': 'Falló la copia de las filas de esta tabla. Cópielas primero, o ejecute DROP otra vez para descartarlas.',
+  'Copying the rows has failed. Copy them first, or run DROP again to discard them.': 'Falló la copia de las filas. Cópielas primero, o ejecute DROP otra vez para descartarlas.',
   'A transaction is open.': 'Hay una transacción abierta.',
   'It is rolled back if you leave this view, or at {time} if nothing is run.': 'Se deshace si sale de esta vista, o a las {time} si no se ejecuta nada.',
   'Commit': 'Confirmar',
