@@ -12,9 +12,12 @@ import (
 
 // Deploy makes the SQL database match a directory.
 type Deploy struct {
-	Dir     string        `arg:"" help:"Directory that contains migrations/*.sql, statements/*.sql or both."`
-	DryRun  bool          `help:"Run and check everything, and then roll it back."`
-	Timeout time.Duration `default:"10m" help:"How long the deployment may take. Other SQL writes wait meanwhile."`
+	Dir        string        `arg:"" optional:"" help:"Directory that contains migrations/*.sql, statements/*.sql or both."`
+	Migrations string        `placeholder:"FOLDER" help:"Take the migrations from the folder of another tool, such as Drizzle, Prisma or goose, in numerical order."`
+	Baseline   string        `placeholder:"FILE" help:"Record the migrations up to FILE, which another tool has run, and run nothing."`
+	Allow      []string      `placeholder:"FILE" sep:"none" help:"Deploy this migration or set although it looks like a mistake. Can be repeated."`
+	DryRun     bool          `help:"Run and check everything, and then roll it back."`
+	Timeout    time.Duration `default:"10m" help:"How long the deployment may take. Other SQL writes wait meanwhile."`
 }
 
 // Help returns the long text of --help.
@@ -22,23 +25,33 @@ func (*Deploy) Help() string {
 	return "Runs the migrations that have not run yet, in the order of their names, and replaces each statement set NAME " +
 		"by statements/NAME.sql. If anything fails, nothing changes. Examples:\n\n" +
 		"  kissvdb deploy db --dry-run\n" +
-		"  kissvdb deploy db"
+		"  kissvdb deploy db\n" +
+		"  kissvdb deploy --migrations prisma/migrations"
 }
 
 // Run deploys the directory and prints the changes.
 func (c *Deploy) Run(ctx context.Context, s *Session) error {
+	if c.Dir == "" && c.Migrations == "" {
+		return &ArgumentError{`expected "<dir>"`, "name a directory, or another tool's folder with --migrations"}
+	}
 	if err := checkTimeout(c.Timeout); err != nil {
 		return err
 	}
-	dir, err := deploy.Read(c.Dir)
+	dir, err := deploy.Read(c.Dir, c.Migrations)
 	if err != nil {
 		return err
 	}
-	for _, path := range dir.Ignored {
-		fmt.Fprintf(s.Stderr, "warning: %s is ignored: only migrations/*.sql and statements/*.sql are deployed\n",
-			results.Printable(path))
+	warn := func(message string) { fmt.Fprintf(s.Stderr, "warning: %s\n", results.Printable(message)) }
+	migrations := "migrations/*.sql"
+	if c.Migrations != "" {
+		migrations = "the migrations in " + c.Migrations
 	}
-	report, err := dir.Deploy(ctx, s.Client, deploy.Options{DryRun: c.DryRun, Timeout: c.Timeout})
+	for _, path := range dir.Ignored {
+		warn(fmt.Sprintf("%s is ignored: only %s and statements/*.sql are deployed", path, migrations))
+	}
+	report, err := dir.Deploy(ctx, s.Client, deploy.Options{
+		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: c.Baseline, Allow: c.Allow, Warn: warn,
+	})
 	if err != nil {
 		return err
 	}
@@ -47,12 +60,26 @@ func (c *Deploy) Run(ctx context.Context, s *Session) error {
 
 // describeDeployment returns a line for each kind of change, and a last line with the outcome.
 func describeDeployment(report *deploy.Report) string {
-	if report.Empty() {
-		return "the database is up to date"
-	}
 	var lines strings.Builder
-	for _, name := range report.Migrations {
-		fmt.Fprintf(&lines, "migration %s\n", name)
+	for _, skip := range report.Skipped {
+		part := skip.File
+		if skip.Line > 0 {
+			part = fmt.Sprintf("the down section of %s:%d", skip.File, skip.Line)
+		}
+		fmt.Fprintf(&lines, "skipped %s: %s\n", part, skip.Reason)
+	}
+	files := func(kind string, names []string) {
+		for _, name := range names {
+			fmt.Fprintf(&lines, "%s %s\n", kind, name)
+		}
+	}
+	files("migration", report.Migrations)
+	if report.Baseline != nil {
+		files("recorded", report.Baseline.Recorded)
+		files("pending", report.Baseline.Pending)
+	}
+	for _, deletion := range report.Deleted {
+		fmt.Fprintf(&lines, "deleted from %s: %s\n", deletion.Table, results.Count(deletion.Rows, "row"))
 	}
 	for _, change := range report.Sets {
 		list := func(kind string, names []string) {
@@ -64,8 +91,17 @@ func describeDeployment(report *deploy.Report) string {
 		list("changed in", change.Changed)
 		list("removed from", change.Removed)
 	}
-	if report.DryRun {
-		return lines.String() + "dry run: all checks have passed, and nothing has changed"
+	return lines.String() + deploymentOutcome(report)
+}
+
+func deploymentOutcome(report *deploy.Report) string {
+	switch {
+	case report.DryRun && !report.Empty():
+		return "dry run: all checks have passed, and nothing has changed"
+	case report.Baseline != nil:
+		return "the baseline is recorded; deploy without --baseline from here on"
+	case report.Empty():
+		return "the database is up to date"
 	}
-	return lines.String() + "deployed"
+	return "deployed"
 }

@@ -22,7 +22,7 @@ const (
 func TestConcurrentRuns(t *testing.T) {
 	db := start(t)
 	db.run(counter)
-	d, err := Read(writeFiles(t, files{first: increment, second: "ALTER TABLE counter ADD COLUMN note"}))
+	d, err := Read(writeFiles(t, files{first: increment, second: "ALTER TABLE counter ADD COLUMN note"}), "")
 	must(t, err)
 	var applied atomic.Int64
 	var all sync.WaitGroup

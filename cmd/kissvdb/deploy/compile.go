@@ -16,8 +16,8 @@ import (
 func compile(ctx context.Context, tx *client.SQLTx, texts []*text) error {
 	for batch := range batches(texts, func(t *text) int { return len(t.sql) }) {
 		statements, params := explained(batch...)
-		err := runScript(ctx, tx, statements, params)
-		if _, refused := errors.AsType[refusal](err); refused {
+		_, err := runScript(ctx, tx, statements, params)
+		if isRefusal(err) {
 			err = compileEach(ctx, tx, batch)
 		}
 		if err != nil {
@@ -32,7 +32,7 @@ func compileEach(ctx context.Context, tx *client.SQLTx, texts []*text) error {
 		var err error
 		statements, params := explained(t)
 		if t.writes {
-			err = runScript(ctx, tx, statements, params)
+			_, err = runScript(ctx, tx, statements, params)
 		} else if _, err = tx.Query(ctx, statements[0].sql, params); err != nil {
 			err = locate(err, statements)
 		}

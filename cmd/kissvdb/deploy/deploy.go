@@ -1,17 +1,39 @@
 // Package deploy makes the SQL database match a directory of migrations and statement sets, in one transaction. It
 // is an ordinary client of the cluster.
 //
-//	deploy.go       the transaction
+// These files read the directory:
+//
 //	directory.go    the files of a directory
+//	folder.go       the migrations of another tool
 //	source.go       the text of a file, and positions in it
 //	migration.go    parsing a migration
-//	migrate.go      running migrations
-//	history.go      the list of migrations that have run
-//	foreignkeys.go  the search for new violations of foreign keys
+//	down.go         recognizing down migrations
+//	lineage.go      following tables through the migrations, to find rebuilds
 //	setfile.go      parsing the file of a set
+//	setreview.go    probable mistakes in a set
+//
+// These files change the database:
+//
+//	deploy.go       the transaction
+//	history.go      the list of migrations that have run
+//	baseline.go     adopting a database that another tool has migrated
+//	migrate.go      running migrations
+//	drop.go         deciding whether a DROP TABLE may reach other tables
+//	restore.go      rebuilds whose file restores the child tables itself
+//	counters.go     AUTOINCREMENT counters
 //	sets.go         replacing the stored sets
-//	compile.go      compiling the texts of sets
 //	sql.go          batches of statements, and their errors
+//
+// These files check the result:
+//
+//	review.go       warnings, and the refusals that --allow lifts
+//	schema.go       the objects of the database
+//	outline.go      comparing schemas
+//	foreignkeys.go  new violations of foreign keys
+//	dependents.go   lost triggers, and references to missing tables
+//	fulltext.go     broken full-text tables
+//	deletions.go    the tables that have lost rows
+//	compile.go      compiling the texts of sets
 package deploy
 
 import (
@@ -32,32 +54,80 @@ type Options struct {
 	DryRun bool
 	// Timeout limits the wait for the write lock, and separately the work before the commit. It must be positive.
 	Timeout time.Duration
+	// Baseline, if not empty, names the last migration that another tool has run. The deployment then only records the
+	// migrations up to that file.
+	Baseline string
+	// Allow names the migrations and sets that are deployed in spite of probable mistakes.
+	Allow []string
+	// Warn, if not nil, is called for each probable mistake that does not stop the deployment.
+	Warn func(message string)
 }
 
 // A Report lists the changes of a deployment.
 type Report struct {
 	Migrations []string    `json:"migrations"` // the names of the files that have run
 	Sets       []SetChange `json:"sets"`
+	Deleted    []Deletion  `json:"deleted,omitempty"`
+	Skipped    []Skip      `json:"skipped,omitempty"`
+	Baseline   *Baseline   `json:"baseline,omitempty"`
 	DryRun     bool        `json:"dry_run"`
 }
 
 // Empty reports whether the database matched the directory already.
-func (r *Report) Empty() bool { return len(r.Migrations) == 0 && len(r.Sets) == 0 }
+func (r *Report) Empty() bool {
+	return len(r.Migrations) == 0 && len(r.Sets) == 0 && (r.Baseline == nil || len(r.Baseline.Recorded) == 0)
+}
+
+// A deployment is one call of Deploy.
+type deployment struct {
+	dir     *Directory
+	options Options
+	// committed reads the database as it was before the transaction.
+	committed *client.Client
+	review    *review
+	trials    trials
+	spent     time.Duration // for how long its earlier transactions have held the write lock
+}
 
 // Deploy makes the database match d. After an error, the database is unchanged, unless the error wraps
 // client.ErrUnknownOutcome. It is always safe to call Deploy again, also concurrently.
 func (d *Directory) Deploy(ctx context.Context, c *client.Client, options Options) (*Report, error) {
-	c = c.Linearizable().WithStatementTimeout(options.Timeout)
-	tx, err := begin(ctx, c, options.Timeout)
+	r, err := newReview(d, options)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.refusePrograms(r); err != nil {
+		return nil, err
+	}
+	p := &deployment{
+		dir:       d,
+		options:   options,
+		committed: c.Linearizable().WithStatementTimeout(options.Timeout),
+		review:    r,
+		trials:    trials{failed: map[int]bool{}, kept: map[position]*step{}},
+	}
+	for { // Each DROP TABLE can fail its trial only once.
+		if report, err := p.attempt(ctx); !errors.Is(err, errStartOver) {
+			return report, err
+		}
+	}
+}
+
+// attempt runs the deployment in a transaction.
+func (p *deployment) attempt(ctx context.Context) (*Report, error) {
+	options := p.options
+	tx, err := begin(ctx, p.committed, options.Timeout)
 	if err != nil {
 		return nil, err
 	}
 	// If the rollback fails, the cluster ends the transaction after idleTimeout.
 	defer func() { _ = tx.Rollback(ctx) }()
 
-	limited, cancel := context.WithTimeout(ctx, options.Timeout)
+	limited, cancel := context.WithTimeout(ctx, options.Timeout-p.spent)
 	defer cancel()
-	report, err := d.apply(limited, tx, c)
+	began := time.Now()
+	report, err := p.apply(limited, tx)
+	p.spent += time.Since(began)
 	switch {
 	case ctx.Err() != nil:
 		return nil, errors.New("the deployment was interrupted, and has changed nothing")
@@ -92,23 +162,62 @@ func begin(ctx context.Context, c *client.Client, timeout time.Duration) (*clien
 	}
 }
 
-// apply makes and checks all changes within tx. The client committed reads the database as it was before tx.
-func (d *Directory) apply(ctx context.Context, tx *client.SQLTx, committed *client.Client) (*Report, error) {
-	pending, err := d.pending(ctx, tx)
+// apply makes and checks all changes within tx.
+func (p *deployment) apply(ctx context.Context, tx *client.SQLTx) (*Report, error) {
+	a, err := p.dir.readAgenda(ctx, tx, p.review)
+	if err != nil {
+		return nil, err
+	}
+	if p.options.Baseline != "" {
+		// The sets are left to the next deployment, because they may need the pending migrations.
+		baseline, err := a.adopt(ctx, tx, p.review, p.options.Baseline)
+		return &Report{Migrations: []string{}, Sets: []SetChange{}, Skipped: a.skipped, Baseline: baseline}, err
+	}
+	pending, err := a.parsePending(p.review)
 	if err != nil {
 		return nil, err
 	}
 	if err := createSetTable(ctx, tx, pending); err != nil {
 		return nil, err
 	}
-	report := &Report{}
-	if report.Migrations, err = migrate(ctx, tx, committed, pending); err != nil {
+	report := &Report{Migrations: fileNames(a.pending), Skipped: a.skipped}
+	if len(pending) > 0 {
+		if report.Deleted, err = p.migrate(ctx, tx, a, pending); err != nil {
+			return nil, err
+		}
+	}
+	report.Sets, err = replaceSets(ctx, tx, p.review, p.dir.sets)
+	return report, err
+}
+
+// migrate runs the pending migrations, and returns the tables from which they have deleted rows.
+func (p *deployment) migrate(ctx context.Context, tx *client.SQLTx, a *agenda, pending []*migration) ([]Deletion, error) {
+	stored, err := readSchema(ctx, p.committed)
+	if err != nil {
 		return nil, err
 	}
-	if report.Sets, err = replaceSets(ctx, tx, d.sets); err != nil {
+	l := trace(a.parseApplied(), stored, pending)
+	if p.dir.foreign && len(a.applied) == 0 {
+		if err := refuseMigrated(p.review, stored, pending); err != nil {
+			return nil, err
+		}
+	}
+	g := &migrator{
+		tx:         tx,
+		review:     p.review,
+		lineage:    l,
+		pending:    pending,
+		keys:       keyCheck{tx: tx, committed: p.committed},
+		counters:   counters{tx: tx, saved: map[*table]int64{}},
+		dependents: dependentCheck{tx: tx, review: p.review, lineage: l, before: stored},
+		fullText:   fullTextCheck{tx: tx, review: p.review},
+		trials:     &p.trials,
+		hooks:      map[*step][]hook{},
+	}
+	if err := g.migrate(ctx); err != nil {
 		return nil, err
 	}
-	return report, nil
+	return findDeletions(ctx, p.committed, tx, l, stored, pending)
 }
 
 // timeoutError returns the error of a deployment that has taken too long, at the position of cause if it has one.

@@ -86,8 +86,6 @@ func TestRefusals(t *testing.T) {
 		"2.sql:2: ROLLBACK is not":       {second: "BEGIN;\nROLLBACK"},
 		"2.sql:2: VACUUM is not":         {second: "SELECT 1;\nVACUUM"},
 		"2.sql:1: a migration cannot":    {second: "SELECT :a"},
-		"2.sql:3: this undoes":           {second: "-- +goose Up\nSELECT 1;\n-- +goose Down\nDELETE FROM notes"},
-		"2.down.sql: this undoes":        {"migrations/2.down.sql": "DELETE FROM notes"},
 
 		"app.sql:2: set app, statement add: table notes has no column": {second: "ALTER TABLE notes RENAME body TO note"},
 		"app.sql:2: set app, statement add: no such table: main.gone":  {second: trigger},

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -20,81 +22,168 @@ type Directory struct {
 	// Ignored lists the files that seem to contain SQL, but are not deployed because of their names or places.
 	Ignored []string
 
-	path       string
-	migrations []*source // in the byte order of their names
+	folder     string    // the directory of the migrations
+	foreign    bool      // true if the folder follows the conventions of another tool
+	migrations []*source // in the order in which they run
+	downFiles  []*source // the files that never run, without their texts
+	programs   []*source // the numbered migrations that are not SQL, without their texts
+	setFiles   []*source
 	sets       map[string]set
 }
 
-// Read reads the directory at path. It fails if the directory has nothing to deploy.
-func Read(path string) (*Directory, error) {
-	if _, err := os.ReadDir(path); err != nil {
-		return nil, err
-	}
-	migrations, err := readSources(filepath.Join(path, migrationsDir))
-	if err != nil {
-		return nil, err
-	}
-	setFiles, err := readSources(filepath.Join(path, statementsDir))
-	if err != nil {
-		return nil, err
-	}
-	if len(migrations)+len(setFiles) == 0 {
-		return nil, fmt.Errorf("%s has nothing to deploy: it has neither migrations/*.sql nor statements/*.sql", path)
-	}
-	d := &Directory{Ignored: ignoredFiles(path), path: path, migrations: migrations, sets: map[string]set{}}
-	for _, file := range setFiles {
-		name := strings.TrimSuffix(file.name(), extension)
-		if d.sets[name], err = parseSet(name, file); err != nil {
+// Read reads the directory dir. If folder is not empty, it holds the migrations of another tool, which replace the
+// migrations in dir, and dir may be empty. Read fails if there is nothing to deploy.
+func Read(dir, folder string) (*Directory, error) {
+	d := &Directory{folder: folder, foreign: folder != "", sets: map[string]set{}}
+	if dir != "" {
+		if err := d.readOwn(dir); err != nil {
 			return nil, err
 		}
+	}
+	if d.foreign {
+		if err := d.readFolder(); err != nil {
+			return nil, err
+		}
+		d.findIgnored(folder, "", "*/")
+	}
+	if dir != "" {
+		d.findIgnored(dir, "", "*/", migrationsDir+"/*/", statementsDir+"/*/")
+	}
+	hasMigration := slices.ContainsFunc(d.migrations, func(file *source) bool { return !file.isUnnumbered() })
+	switch {
+	case d.foreign && !hasMigration:
+		return nil, d.errEmpty(folder, "it has neither numbered SQL files nor */"+nestedName)
+	case !hasMigration && len(d.setFiles) == 0:
+		return nil, d.errEmpty(dir, "it has neither migrations/*.sql nor statements/*.sql (--migrations takes another tool's folder)")
 	}
 	return d, nil
 }
 
-// readSources reads the SQL files in dir, in the byte order of their names. The directory need not exist.
-func readSources(dir string) ([]*source, error) {
+func (d *Directory) errEmpty(dir, reason string) error {
+	ignored := slices.Clone(d.Ignored)
+	for _, file := range slices.Concat(d.migrations, d.downFiles, d.programs) {
+		ignored = append(ignored, file.path)
+	}
+	if len(ignored) > 0 {
+		reason += "; these files are ignored: " + strings.Join(ignored, ", ")
+	}
+	return fmt.Errorf("%s has nothing to deploy: %s", dir, reason)
+}
+
+// readOwn reads the subdirectories of dir.
+func (d *Directory) readOwn(dir string) error {
+	if _, err := os.ReadDir(dir); err != nil {
+		return err
+	}
+	if !d.foreign {
+		d.folder = filepath.Join(dir, migrationsDir)
+		names, err := listSQL(d.folder)
+		if err != nil {
+			return err
+		}
+		if err := d.readMigrations(names); err != nil {
+			return err
+		}
+	}
+	return d.readSets(filepath.Join(dir, statementsDir))
+}
+
+func (d *Directory) readMigrations(names []string) error {
+	for _, name := range names {
+		if isDownFile(name) {
+			d.downFiles = append(d.downFiles, &source{path: filepath.Join(d.folder, name), name: name})
+			continue
+		}
+		file, err := readSource(d.folder, name)
+		if err != nil {
+			return err
+		}
+		file.foreign = d.foreign
+		d.migrations = append(d.migrations, file)
+	}
+	return nil
+}
+
+func (d *Directory) readSets(dir string) error {
+	names, err := listSQL(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		file, err := readSource(dir, name)
+		if err != nil {
+			return err
+		}
+		d.setFiles = append(d.setFiles, file)
+		setName := strings.TrimSuffix(name, extension)
+		if d.sets[setName], err = parseSet(setName, file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listSQL returns the names of the SQL files in dir, in byte order. The directory need not exist.
+func listSQL(dir string) (names []string, err error) {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	var sources []*source
 	for _, entry := range entries {
-		if isHidden(entry.Name()) || filepath.Ext(entry.Name()) != extension {
-			continue
+		if !isHidden(entry.Name()) && filepath.Ext(entry.Name()) == extension {
+			names = append(names, entry.Name())
 		}
-		path := filepath.Join(dir, entry.Name())
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		file, err := newSource(path, string(content))
-		if err != nil {
-			return nil, err
-		}
-		sources = append(sources, file)
 	}
-	return sources, nil
+	return names, err
 }
 
 // isHidden reports whether an element of a relative path begins with a dot. Editors, archives and the volumes of
 // Kubernetes leave such files beside the real ones.
 func isHidden(path string) bool { return strings.Contains("/"+path, "/.") }
 
-// ignoredFiles returns the files in dir that a user may expect to be deployed although they are not, such as
-// migration/001.sql or migrations/001.SQL.
-func ignoredFiles(dir string) (ignored []string) {
-	for _, parent := range []string{"", "*/", migrationsDir + "/*/", statementsDir + "/*/"} {
-		paths, _ := fs.Glob(os.DirFS(dir), parent+"*.[Ss][Qq][Ll]*") // Only a malformed pattern causes an error.
-		for _, path := range paths {
-			place := filepath.Dir(path)
-			deployed := (place == migrationsDir || place == statementsDir) && filepath.Ext(path) == extension
-			if !deployed && !isHidden(path) {
-				ignored = append(ignored, filepath.Join(dir, path))
+// findIgnored notes the files in the given places below dir that a user may expect to be deployed although they are
+// not, such as migration/001.sql or migrations/001.SQL.
+func (d *Directory) findIgnored(dir string, places ...string) {
+	known := map[string]bool{}
+	for _, file := range slices.Concat(d.migrations, d.downFiles, d.programs, d.setFiles) {
+		known[absolute(file.path)] = true
+	}
+	for _, place := range places {
+		names, _ := fs.Glob(os.DirFS(dir), place+"*.[Ss][Qq][Ll]*") // Only a malformed pattern causes an error.
+		for _, name := range names {
+			path := filepath.Join(dir, name)
+			if !known[absolute(path)] && !isHidden(name) && !slices.Contains(d.Ignored, path) {
+				d.Ignored = append(d.Ignored, path)
 			}
 		}
 	}
-	return ignored
+}
+
+// absolute returns the absolute form of path, or path itself if the working directory is unknown.
+func absolute(path string) string {
+	if whole, err := filepath.Abs(path); err == nil {
+		return whole
+	}
+	return path
+}
+
+// findFile returns the file that the user means by name, which is a path or its last elements. The extension and
+// /migration.sql are optional.
+func findFile(files []*source, name string) (*source, error) {
+	var found *source
+	for _, file := range files {
+		whole := absolute(file.path)
+		matches := func(form string) bool { return whole == absolute(form) || strings.HasSuffix(whole, "/"+form) }
+		if !slices.ContainsFunc([]string{name, name + extension, path.Join(name, nestedName)}, matches) {
+			continue
+		}
+		if found != nil {
+			return nil, fmt.Errorf("%s can mean both %s and %s", name, found.path, file.path)
+		}
+		found = file
+	}
+	if found == nil {
+		return nil, fmt.Errorf("%s is not among the files to deploy", name)
+	}
+	return found, nil
 }

@@ -16,13 +16,13 @@ func TestRead(t *testing.T) {
 		first: "", "migrations/._1.sql": "\x00", "migrations/README.md": "", "public/index.html": "",
 		"schema.sql": "", "migrations/2.SQL": "", "migrations/3.sql.txt": "", "statement/app.sql": "", "migrations/4/up.sql": "",
 	})
-	d, err := Read(dir)
+	d, err := Read(dir, "")
 	must(t, err)
 	ignored := strings.ReplaceAll(strings.Join(d.Ignored, " "), dir+"/", "")
 	if len(d.migrations) != 1 || ignored != "schema.sql migrations/2.SQL migrations/3.sql.txt statement/app.sql migrations/4/up.sql" {
 		t.Errorf("there are %d migrations, and these files are ignored: %s", len(d.migrations), ignored)
 	}
-	if _, err := Read(dir + "/mistyped"); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := Read(dir+"/mistyped", ""); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing directory: %v", err)
 	}
 }
@@ -41,7 +41,7 @@ SELECT x -- name: the user's name
 FROM t`
 
 func TestHeaders(t *testing.T) {
-	d, err := Read(writeFiles(t, files{app: trickyHeaders}))
+	d, err := Read(writeFiles(t, files{app: trickyHeaders}), "")
 	must(t, err)
 	texts := d.sets["app"]
 	if names := sortedKeys(texts); !slices.Equal(names, []string{"a", "b"}) || texts["a"].writes {
@@ -52,15 +52,22 @@ func TestHeaders(t *testing.T) {
 // FuzzParse checks that each statement has the line on which it begins, and that a node would split a stored text into
 // the statements that were compiled.
 func FuzzParse(f *testing.F) {
-	for _, seed := range []string{"", notes, notesTexts, trickyHeaders, family, "\ufeffBEGIN;\r\n;END"} {
+	for _, seed := range []string{"", notes, notesTexts, trickyHeaders, family, shop + rebuildP, "-- Down\nDROP TABLE t;\n-- migrate:down\nx", "\ufeffBEGIN;\r\n;END"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, content string) {
-		file, err := newSource("a.sql", content)
+		file, err := newSource("", "a.sql", content)
 		if err != nil {
 			return
 		}
-		if _, err := parseMigration(file); err != nil && !strings.HasPrefix(err.Error(), "a.sql:") {
+		m, err := parseMigration(file)
+		if err == nil {
+			for _, table := range trace(nil, nil, []*migration{m}).tables {
+				table.survivor()
+			}
+			err = m.reviewDownMarkers(&review{})
+		}
+		if err != nil && !strings.HasPrefix(err.Error(), "a.sql:") {
 			t.Errorf("the error has no position: %v", err)
 		}
 		lines := strings.Split(file.text, "\n")

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +17,8 @@ import (
 )
 
 func TestMain(m *testing.M) { testenv.Main(m, 2) }
+
+var dryRun = Options{DryRun: true, Timeout: time.Hour}
 
 // files maps the paths in a directory to their contents.
 type files map[string]string
@@ -51,6 +55,11 @@ type database struct {
 	t        *testing.T
 	c        *client.Client
 	deployed []files
+
+	foreign  bool     // true if the migrations are passed as another tool's folder
+	options  Options  // the baseline and the allowed files
+	report   *Report  // the result of the last deployment
+	warnings []string // the warnings of the last attempt
 }
 
 func startCluster(t *testing.T, nodes int) *clienttest.Cluster {
@@ -64,7 +73,14 @@ func start(t *testing.T) *database {
 
 // try deploys the files so far with the given changes.
 func (db *database) try(changes files, options Options) (*Report, error) {
-	d, err := Read(writeFiles(db.t, append(db.deployed, changes)...))
+	dir, folder := writeFiles(db.t, append(db.deployed, changes)...), ""
+	if db.foreign {
+		folder = filepath.Join(dir, migrationsDir)
+	}
+	db.warnings = nil
+	options.Warn = func(message string) { db.warnings = append(db.warnings, message) }
+	options.Allow, options.Baseline = db.options.Allow, db.options.Baseline
+	d, err := Read(dir, folder)
 	if err != nil {
 		return nil, err
 	}
@@ -75,17 +91,33 @@ func (db *database) try(changes files, options Options) (*Report, error) {
 func (db *database) deploy(changes files) string {
 	db.t.Helper()
 	before := db.offset()
-	planned, err := db.try(changes, Options{DryRun: true, Timeout: time.Hour})
+	planned, err := db.try(changes, dryRun)
 	must(db.t, err)
 	db.expectOffset(before)
 	done, err := db.try(changes, Options{Timeout: time.Hour})
 	must(db.t, err)
 	db.deployed = append(db.deployed, changes)
-	report := fmt.Sprint(done.Migrations, done.Sets)
-	if report != fmt.Sprint(planned.Migrations, planned.Sets) {
+	db.report = done
+	planned.DryRun = false
+	if !reflect.DeepEqual(planned, done) {
 		db.t.Errorf("the dry run reports %v, and the deployment %v", planned, done)
 	}
-	return report
+	return fmt.Sprint(done.Migrations, done.Sets)
+}
+
+// expectWarnings checks that each warning of the last attempt contains the corresponding text.
+func (db *database) expectWarnings(want ...string) {
+	db.t.Helper()
+	if !slices.EqualFunc(db.warnings, want, strings.Contains) {
+		db.t.Errorf("got the warnings %q, want %q", db.warnings, want)
+	}
+}
+
+func (db *database) expectDeleted(want string) {
+	db.t.Helper()
+	if got := fmt.Sprint(db.report.Deleted); got != "["+want+"]" {
+		db.t.Errorf("the deleted rows are %s, want [%s]", got, want)
+	}
 }
 
 // refuse checks that the changes fail with the given text and write nothing, with and without a dry run.

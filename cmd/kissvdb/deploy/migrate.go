@@ -3,71 +3,145 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// migrate runs the migrations, checks the foreign keys, and returns the names of the files.
-func migrate(ctx context.Context, tx *client.SQLTx, committed *client.Client, all []*migration) ([]string, error) {
-	keys := keyCheck{tx: tx, committed: committed}
-	names := []string{}
+// A migrator runs the pending migrations of one transaction, and checks their results.
+type migrator struct {
+	tx      *client.SQLTx
+	review  *review
+	lineage *lineage
+	pending []*migration
+
+	keys       keyCheck
+	counters   counters
+	dependents dependentCheck
+	fullText   fullTextCheck
+	trials     *trials
+
+	hooks    map[*step][]hook
+	enforced bool // true while the pragmas of the running file leave foreign keys on
+	// unverified is true if foreign keys have been off since their last check.
+	unverified bool
+}
+
+// A hook runs right after a step.
+type hook func(context.Context) error
+
+func (g *migrator) after(s *step, h hook) { g.hooks[s] = append(g.hooks[s], h) }
+
+// migrate runs all pending migrations.
+func (g *migrator) migrate(ctx context.Context) error {
+	for _, r := range g.lineage.rebuilds {
+		g.after(r.copied, func(ctx context.Context) error { return g.counters.carry(ctx, r, r.copied) })
+	}
 	var unchecked []string // the files that have run since the last check, any of which may have caused a violation
 	var deferred, droppedTable bool
-	for i, m := range all {
-		if err := m.run(ctx, tx); err != nil {
-			return nil, err
+	for i, m := range g.pending {
+		if err := g.fullText.watch(ctx, m, g.runFile); err != nil {
+			return g.trials.explain(err)
 		}
-		names = append(names, m.file.name())
 		unchecked = append(unchecked, m.file.path)
-		droppedTable = droppedTable || m.has(step.dropsTable)
-		deferred = deferred || m.has(step.defersKeys) // A deferral lasts until the commit.
-		if !deferred && !m.has(step.turnsKeysOff) && i < len(all)-1 {
+		droppedTable = droppedTable || m.has((*step).dropsTable)
+		deferred = deferred || m.has((*step).defersKeys) // A deferral lasts until the commit.
+		due := deferred || g.unverified || i == len(g.pending)-1
+		if !due || g.lineage.isRebuildingAfter(m) {
 			continue
 		}
-		if err := keys.check(ctx); err != nil {
-			return nil, position{origin: "after " + strings.Join(unchecked, ", ")}.wrap(err)
+		if err := g.checkKeys(ctx, unchecked); err != nil {
+			return err
 		}
 		unchecked = nil
 	}
-	return names, keys.prepareCommit(ctx, droppedTable)
+	if err := g.dependents.check(ctx, g.pending); err != nil {
+		return err
+	}
+	if err := g.fullText.check(ctx); err != nil {
+		return err
+	}
+	return g.keys.prepareCommit(ctx, droppedTable)
 }
 
-// requests divides the migration into scripts. A statement about a savepoint needs a request of its own. An outer
-// savepoint releases those that the file leaves open, so that a later file cannot roll this one back.
-func (m *migration) requests() (scripts [][]statement) {
-	var plain []statement // the statements that are not yet in a script
-	for _, s := range m.steps {
-		if !s.usesSavepoint() {
-			plain = append(plain, s.statement)
-			continue
-		}
-		scripts = slices.AppendSeq(scripts, batches(plain, statement.size))
-		scripts = append(scripts, []statement{s.statement})
-		plain = nil
+// checkKeys returns an error if the given files have left a new violation of a foreign key.
+func (g *migrator) checkKeys(ctx context.Context, files []string) error {
+	g.unverified = false
+	violation := g.keys.check(ctx)
+	if violation == nil {
+		return nil
 	}
-	scripts = slices.AppendSeq(scripts, batches(plain, statement.size))
-	if m.has(step.usesSavepoint) {
-		scripts = slices.Insert(scripts, 0, []statement{{"SAVEPOINT kissvdb_migration", m.file.whole()}})
-		scripts = append(scripts, []statement{{"RELEASE kissvdb_migration", m.file.whole()}})
-	}
-	return scripts
-}
-
-func (m *migration) run(ctx context.Context, tx *client.SQLTx) error {
-	for _, script := range m.requests() {
-		if err := runScript(ctx, tx, script, nil); err != nil {
+	// A reference to a missing table explains a violation better than the missing key does.
+	if current, err := readSchema(ctx, g.tx); err == nil {
+		if err := g.dependents.checkReferences(current); err != nil {
 			return err
 		}
 	}
-	if err := resetConnection(ctx, tx); err != nil {
+	return position{origin: "after " + strings.Join(files, ", ")}.wrap(violation)
+}
+
+// runFile runs a migration, and adds it to the history.
+func (g *migrator) runFile(ctx context.Context, m *migration) error {
+	g.enforced = true
+	for rest := m.steps; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && !rest[n-1].runsAlone() && !rest[n].runsAlone() && g.hooks[rest[n-1]] == nil {
+			n++
+		}
+		if err := g.runGroup(ctx, rest[:n]); err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	if err := resetConnection(ctx, g.tx); err != nil {
 		return m.file.whole().wrap(err)
 	}
-	if err := addToHistory(ctx, tx, m.file); err != nil {
-		return m.file.whole().wrap(err)
+	return addToHistory(ctx, g.tx, m.file)
+}
+
+// runsAlone reports whether s needs a request of its own.
+func (s *step) runsAlone() bool { return s.usesSavepoint() || s.dropsTable() }
+
+// runGroup runs steps of which only the last may have hooks, and then these hooks.
+func (g *migrator) runGroup(ctx context.Context, steps []*step) (err error) {
+	last := steps[len(steps)-1]
+	if last.dropsTable() && last.table != nil && last.table.lastName().Schema == mainSchema {
+		err = g.drop(ctx, last)
+	} else {
+		err = g.run(ctx, steps...)
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range g.hooks[last] {
+		if err := h(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run runs steps as they are written.
+func (g *migrator) run(ctx context.Context, steps ...*step) error {
+	for batch := range batches(steps, (*step).size) {
+		var script []statement
+		for _, s := range batch {
+			script = append(script, s.statement)
+			if s.Verb == syntax.VerbSetForeignKeys {
+				g.enforced = s.On
+				g.unverified = g.unverified || !s.On
+			}
+		}
+		results, err := runScript(ctx, g.tx, script, nil)
+		if err != nil {
+			return err
+		}
+		for i := range min(len(results), len(batch)) {
+			batch[i].affected = results[i].RowsAffected
+		}
 	}
 	return nil
 }

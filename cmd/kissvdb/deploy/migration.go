@@ -2,60 +2,91 @@ package deploy
 
 import (
 	"errors"
-	"regexp"
+	"iter"
 	"slices"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// A migration is a parsed file of the directory migrations.
+// A migration is a parsed file.
 type migration struct {
-	file  *source
-	steps []step // without BEGIN and COMMIT
+	file         *source
+	text         string // the result of upText
+	downSections spans
+	steps        []*step // without BEGIN and COMMIT
+	end          int     // the index of the last step of this file and all earlier files; set by trace
 }
 
 // A step is a statement of a migration.
 type step struct {
 	statement
 	syntax.Class
+	syntax.Change // zero if a later statement rolls the step back
+	in            *migration
+
+	// These fields are set by trace.
+	index int      // the position among the steps of all migrations, counted from 1
+	table *table   // the table that the step changes, or nil
+	reads []*table // the tables that it reads
+
+	// These fields are set while the migration runs.
+	affected int64 // the number of rows that the step has changed directly
+	restores bool  // true if it brings back rows that a DROP TABLE has deleted
 }
 
-func (s step) turnsKeysOff() bool { return s.Verb == syntax.VerbSetForeignKeys && !s.On }
+func (s *step) defersKeys() bool { return s.Verb == syntax.VerbDeferForeignKeys && s.On }
 
-func (s step) defersKeys() bool { return s.Verb == syntax.VerbDeferForeignKeys && s.On }
-
-func (s step) usesSavepoint() bool {
+func (s *step) usesSavepoint() bool {
 	return s.Verb == syntax.VerbSavepoint || s.Verb == syntax.VerbRelease || s.Verb == syntax.VerbRollbackTo
 }
 
-func (s step) dropsTable() bool {
-	_, drops := syntax.DroppedTable(s.sql)
-	return drops
+func (s *step) dropsTable() bool { return s.Op == syntax.OpDrop && s.Type == "table" }
+
+// removesFromSchema reports whether s drops or renames an object or a column.
+func (s *step) removesFromSchema() bool {
+	return s.Op == syntax.OpDrop || s.Op == syntax.OpRename || s.Op == syntax.OpDropColumn || s.Op == syntax.OpAlter
 }
 
-func (m *migration) has(match func(step) bool) bool { return slices.ContainsFunc(m.steps, match) }
+// rest returns the steps that follow s in its file.
+func (s *step) rest() []*step { return s.in.steps[s.index-s.in.steps[0].index+1:] }
+
+func (m *migration) has(match func(*step) bool) bool { return slices.ContainsFunc(m.steps, match) }
+
+func allSteps(migrations []*migration) iter.Seq[*step] {
+	return func(yield func(*step) bool) {
+		for _, m := range migrations {
+			for _, s := range m.steps {
+				if !yield(s) {
+					return
+				}
+			}
+		}
+	}
+}
 
 func parseMigration(file *source) (*migration, error) {
-	if err := refuseDownMigration(file); err != nil {
-		return nil, err
-	}
-	statements, err := splitMigration(file)
+	m := &migration{file: file}
+	m.text, m.downSections = upText(file)
+	statements, err := splitMigration(file, m.text)
 	if err != nil {
 		return nil, err
 	}
-	m := &migration{file: file}
 	var begin *statement // the BEGIN that awaits its COMMIT
+	// In order to set a pragma, a file may end the transaction of its tool, and begin another for the tool to commit.
+	endsOuter := false
 	for _, s := range statements {
 		class, err := classify(s.sql)
 		switch {
 		case err != nil:
 			return nil, locate(err, []statement{s})
+		case file.foreign && class.Verb == syntax.VerbTune: // The nodes refuse VACUUM, which they do not need.
 		case class.Verb == syntax.VerbBegin && begin != nil:
 			return nil, s.at.errorf("the BEGIN in line %d has no COMMIT", begin.at.line)
 		case class.Verb == syntax.VerbBegin:
 			begin = &s
+		case class.Verb == syntax.VerbCommit && begin == nil && file.foreign:
+			endsOuter = true
 		case class.Verb == syntax.VerbCommit && begin == nil:
 			return nil, s.at.errorf("%s has no matching BEGIN", syntax.FirstWord(s.sql))
 		case class.Verb == syntax.VerbCommit:
@@ -63,13 +94,17 @@ func parseMigration(file *source) (*migration, error) {
 		case class.Verb == syntax.VerbRollback:
 			return nil, s.at.errorf("ROLLBACK is not allowed, because it would undo the whole deployment: use a savepoint")
 		default:
-			m.steps = append(m.steps, step{s, class})
+			m.steps = append(m.steps, &step{statement: s, Class: class, Change: syntax.ParseChange(s.sql), in: m})
 		}
 	}
-	if begin != nil {
+	if begin != nil && !endsOuter {
 		return nil, begin.at.errorf("BEGIN has no COMMIT: the file may be truncated")
 	}
 	m.dropUnusedDeferral()
+	if m.has((*step).usesSavepoint) {
+		m.forgetRolledBack()
+		m.encloseInSavepoint()
+	}
 	return m, nil
 }
 
@@ -87,34 +122,61 @@ func (m *migration) dropUnusedDeferral() {
 			return
 		}
 	}
-	m.steps = slices.DeleteFunc(m.steps, step.defersKeys)
+	m.steps = slices.DeleteFunc(m.steps, (*step).defersKeys)
 }
 
-// downMarker matches the comments with which goose, sql-migrate and dbmate begin the part that undoes a migration.
-var downMarker = regexp.MustCompile(`(?i)^--\s*(\+goose\s+|\+migrate\s+|migrate:)down\b`)
-
-// refuseDownMigration refuses SQL that another tool would run only to undo a migration, and that usually drops data.
-func refuseDownMigration(file *source) error {
-	errDown := errors.New("this undoes a migration, but would run like any other SQL: remove it")
-	if strings.HasSuffix(file.path, ".down"+extension) {
-		return file.whole().wrap(errDown)
-	}
-	for offset, comment := range syntax.Comments(file.text) {
-		if downMarker.MatchString(comment) && syntax.Count(file.text[offset:]) > 0 {
-			return file.at(offset).wrap(errDown)
+// forgetRolledBack clears the changes of the steps that ROLLBACK TO undoes.
+func (m *migration) forgetRolledBack() {
+	var open []int // the positions of the steps whose savepoints are open
+	for i, s := range m.steps {
+		if s.Verb == syntax.VerbSavepoint {
+			open = append(open, i)
+		}
+		if s.Verb != syntax.VerbRelease && s.Verb != syntax.VerbRollbackTo {
+			continue
+		}
+		depth := len(open) - 1
+		for depth >= 0 && m.steps[open[depth]].Name != s.Name {
+			depth--
+		}
+		switch {
+		case depth < 0: // The statement will fail.
+		case s.Verb == syntax.VerbRelease:
+			open = open[:depth]
+		default:
+			for _, undone := range m.steps[open[depth]:i] {
+				undone.Change = syntax.Change{}
+			}
+			open = open[:depth+1]
 		}
 	}
-	return nil
 }
 
-// splitMigration returns the statements of a file. It translates a dump of the sqlite3 program, which a node can do
-// only if it gets the whole dump in one request.
-func splitMigration(file *source) ([]statement, error) {
+// encloseInSavepoint releases the savepoints that the file leaves open, so that a later file cannot roll this one back.
+func (m *migration) encloseInSavepoint() {
+	control := func(verb syntax.Verb, word string) []*step {
+		return []*step{{statement: statement{word + " kissvdb_migration", m.file.whole()}, Class: syntax.Class{Verb: verb}, in: m}}
+	}
+	m.steps = slices.Concat(control(syntax.VerbSavepoint, "SAVEPOINT"), m.steps, control(syntax.VerbRelease, "RELEASE"))
+}
+
+// upText returns the script that a file runs, and the down sections that it leaves out. Each statement keeps its offset.
+func upText(file *source) (string, spans) {
+	text, downSections := cutDownSections(file.text)
+	if file.foreign {
+		text = endStatements(text)
+	}
+	return text, downSections
+}
+
+// splitMigration returns the statements in the text of a file. It translates a dump of the sqlite3 program, which a node
+// can do only if it gets the whole dump in one request.
+func splitMigration(file *source, text string) ([]statement, error) {
 	var written []statement
-	for offset, sql := range syntax.Statements(file.text) {
+	for offset, sql := range syntax.Statements(text) {
 		written = append(written, statement{sql, file.at(offset)})
 	}
-	script, err := syntax.Script{Text: []byte(file.text)}.Record(0)
+	script, err := syntax.Script{Text: []byte(text)}.Record(0)
 	if err != nil {
 		return nil, locate(err, written)
 	}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -16,6 +17,7 @@ type text struct {
 	set, name, sql string
 	writes         bool
 	statements     []statement
+	suspects       []suspect
 }
 
 // parseText checks a text as a node does. The function at returns the position of an offset in sql.
@@ -36,11 +38,7 @@ func parseSet(name string, file *source) (set, error) {
 	if err := access.CheckSetName(name); err != nil {
 		return nil, file.whole().wrap(err)
 	}
-	headers, err := findHeaders(file)
-	if err != nil {
-		return nil, err
-	}
-	headers = append(headers, header{start: len(file.text)}) // This ends the last text.
+	headers := append(findHeaders(file), header{start: len(file.text)}) // The extra header ends the last text.
 	for offset := range syntax.Statements(file.text[:headers[0].start]) {
 		return nil, file.at(offset).errorf(`the statement has no name: put a line such as "-- name: add" before it`)
 	}
@@ -49,11 +47,17 @@ func parseSet(name string, file *source) (set, error) {
 		if texts[h.name] != nil {
 			return nil, file.at(h.start).errorf("the name %s is used twice", h.name)
 		}
-		sql := file.text[h.end:headers[i+1].start]
-		texts[h.name], err = parseText(name, h.name, sql, func(offset int) position { return file.at(h.end + offset) })
+		end := headers[i+1].start
+		suspects := findSuspects(file, h.end, end)
+		t, err := parseText(name, h.name, file.text[h.end:end], func(offset int) position { return file.at(h.end + offset) })
+		if err != nil && len(suspects) > 0 {
+			return nil, fmt.Errorf("%w: %w", suspects[0].finding(), err)
+		}
 		if err != nil {
 			return nil, file.at(h.start).wrap(err)
 		}
+		t.suspects = suspects
+		texts[h.name] = t
 	}
 	return texts, nil
 }
@@ -64,25 +68,15 @@ type header struct {
 	start, end int // offsets in the file
 }
 
-// A header that went unnoticed would add its statements to the previous text. Therefore headerLine tolerates other
-// spacing and case, and mistypedHeader recognizes a missing colon.
-var (
-	headerLine     = regexp.MustCompile(`(?i)^--+[\pZ\t]*name[\pZ\t]*:(.*)`)
-	mistypedHeader = regexp.MustCompile(`^--\s*name[\s=;]+(\w+)\s*$`)
-)
+// headerLine matches a header, with any spacing and case.
+var headerLine = regexp.MustCompile(`(?i)^--+[\pZ\t]*name[\pZ\t]*:(.*)`)
 
 // findHeaders returns the headers of a file. Lines within quoted text or within /* */ are not headers.
-func findHeaders(file *source) (headers []header, err error) {
+func findHeaders(file *source) (headers []header) {
 	for offset, comment := range syntax.Comments(file.text) {
-		at := file.at(offset)
-		if before := file.text[file.lines[at.line-1]:offset]; strings.Trim(before, " \t\f\ufeff") != "" {
-			continue
-		}
-		if match := headerLine.FindStringSubmatch(comment); match != nil {
+		if match := headerLine.FindStringSubmatch(comment); match != nil && file.beginsLine(offset) {
 			headers = append(headers, header{strings.TrimSpace(match[1]), offset, offset + len(comment)})
-		} else if match := mistypedHeader.FindStringSubmatch(comment); match != nil {
-			return nil, at.errorf(`write "-- name: %s" to begin a text, or else reword the comment`, match[1])
 		}
 	}
-	return headers, nil
+	return headers
 }

@@ -32,7 +32,7 @@ var createsSetTable = regexp.MustCompile(`(?i)^CREATE\s+TABLE\W+(main\W+)?kissvd
 // createSetTable creates kissvdb_statements, unless it exists or a migration creates it, as the dump of a schema does.
 func createSetTable(ctx context.Context, tx *client.SQLTx, pending []*migration) error {
 	for _, m := range pending {
-		if m.has(func(s step) bool { return createsSetTable.MatchString(s.sql) }) {
+		if m.has(func(s *step) bool { return createsSetTable.MatchString(s.sql) }) {
 			return nil
 		}
 	}
@@ -45,7 +45,7 @@ type storedSets map[string]map[string]string
 
 // replaceSets stores the given sets, provided that every text of every set compiles. It writes only
 // the rows that differ.
-func replaceSets(ctx context.Context, tx *client.SQLTx, sets map[string]set) ([]SetChange, error) {
+func replaceSets(ctx context.Context, tx *client.SQLTx, r *review, sets map[string]set) ([]SetChange, error) {
 	stored, err := readSets(ctx, tx)
 	if err != nil {
 		return nil, err
@@ -53,6 +53,11 @@ func replaceSets(ctx context.Context, tx *client.SQLTx, sets map[string]set) ([]
 	texts, err := stored.textsAfter(sets)
 	if err != nil {
 		return nil, err
+	}
+	for _, t := range texts {
+		if err := t.review(r, stored[t.set][t.name] == t.sql); err != nil {
+			return nil, err
+		}
 	}
 	if err := compile(ctx, tx, texts); err != nil {
 		return nil, err

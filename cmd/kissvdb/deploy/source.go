@@ -3,6 +3,7 @@ package deploy
 import (
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,12 +16,24 @@ import (
 // its checksum depends on the system on which it was checked out.
 type source struct {
 	path  string
+	name  string // the path within its folder, with slashes, which identifies a migration in the history
 	text  string
 	lines []int // the offset of each line
+	// foreign is true for a migration that follows the conventions of another tool.
+	foreign bool
 }
 
-func newSource(path, content string) (*source, error) {
-	if !utf8.ValidString(filepath.Base(path)) {
+func readSource(dir, name string) (*source, error) {
+	content, err := os.ReadFile(filepath.Join(dir, name))
+	if err != nil {
+		return nil, err
+	}
+	return newSource(dir, name, string(content))
+}
+
+func newSource(dir, name, content string) (*source, error) {
+	path := filepath.Join(dir, name)
+	if !utf8.ValidString(name) {
 		return nil, fmt.Errorf("the name of the file %q is not UTF-8", path)
 	}
 	lineEnd := "\r\n"
@@ -28,7 +41,7 @@ func newSource(path, content string) (*source, error) {
 		lineEnd = "\r"
 	}
 	content = strings.TrimPrefix(content, "\ufeff")
-	s := &source{path: path, text: strings.ReplaceAll(content, lineEnd, "\n")}
+	s := &source{path: path, name: name, text: strings.ReplaceAll(content, lineEnd, "\n")}
 	offset := 0
 	for line := range strings.Lines(s.text) {
 		s.lines = append(s.lines, offset)
@@ -46,8 +59,6 @@ func newSource(path, content string) (*source, error) {
 	return s, nil
 }
 
-func (s *source) name() string { return filepath.Base(s.path) }
-
 func (s *source) checksum() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s.text))) }
 
 // at returns the position of an offset in the text.
@@ -58,6 +69,31 @@ func (s *source) at(offset int) position {
 
 // whole returns the position that stands for the whole file.
 func (s *source) whole() position { return position{origin: s.path} }
+
+// beginsLine reports whether only space precedes an offset in its line.
+func (s *source) beginsLine(offset int) bool {
+	start := s.lines[s.at(offset).line-1]
+	return strings.Trim(s.text[start:offset], " \t\f\ufeff") == ""
+}
+
+// A span is a range of offsets in a text.
+type span struct{ start, end int }
+
+// spans lists ranges in ascending order.
+type spans []span
+
+func statementSpans(script string) (all spans) {
+	for offset, sql := range syntax.Statements(script) {
+		all = append(all, span{offset, offset + len(sql)})
+	}
+	return all
+}
+
+// locate returns the number of spans that begin before an offset, and whether the offset is outside all spans.
+func (all spans) locate(offset int) (preceding int, between bool) {
+	preceding, _ = slices.BinarySearchFunc(all, offset, func(s span, offset int) int { return s.start - offset })
+	return preceding, preceding == 0 || all[preceding-1].end <= offset
+}
 
 // A position tells the user where to look for the cause of an error.
 type position struct {

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -43,16 +45,17 @@ func batches[T any](items []T, size func(T) int) iter.Seq[[]T] {
 }
 
 // runScript runs statements in one request. Its error has the position of the statement that has failed.
-func runScript(ctx context.Context, tx *client.SQLTx, statements []statement, params client.Named) error {
+func runScript(ctx context.Context, tx *client.SQLTx, statements []statement, params client.Named) ([]client.Result, error) {
 	var script strings.Builder
 	for _, s := range statements {
 		script.WriteString(s.sql)
 		script.WriteString(";\n")
 	}
-	if _, err := tx.Script(ctx, script.String(), params); err != nil {
-		return locate(err, statements)
+	result, err := tx.Script(ctx, script.String(), params)
+	if err != nil {
+		return nil, locate(err, statements)
 	}
-	return nil
+	return result.Results, nil
 }
 
 // A refusal is an error that the SQL has caused, unlike a failure of the cluster or of the network.
@@ -60,6 +63,11 @@ type refusal string
 
 // Error implements error.
 func (r refusal) Error() string { return string(r) }
+
+func isRefusal(err error) bool {
+	_, located := errors.AsType[refusal](err)
+	return located || errors.Is(err, client.ErrSQLite)
+}
 
 // locate adds a position to the error of a script. The position replaces the number of the statement, which means
 // nothing to the user.
@@ -108,3 +116,19 @@ func query[T any](ctx context.Context, q querier, sql string, params ...any) ([]
 	}
 	return all, nil
 }
+
+// count returns the number of rows that a query has.
+func count(ctx context.Context, q querier, sql string) (int64, error) {
+	rows, err := query[struct{ N int64 }](ctx, q, "SELECT count(*) AS n FROM ("+sql+")")
+	if err != nil {
+		return 0, err
+	}
+	return rows[0].N, nil
+}
+
+func countTable(ctx context.Context, q querier, name string) (int64, error) {
+	return count(ctx, q, "SELECT 1 FROM "+quoteTable(name))
+}
+
+// quoteTable returns SQL for a table of the main schema.
+func quoteTable(name string) string { return "main." + sqlite3.QuoteIdentifier(name) }

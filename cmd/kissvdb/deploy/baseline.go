@@ -1,0 +1,148 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/ext/fts5"
+	"github.com/ncruces/go-sqlite3/ext/rtree"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// A Baseline describes the adoption of a database that another tool has migrated.
+type Baseline struct {
+	Recorded []string `json:"recorded"` // the files that were added to the history without running
+	Pending  []string `json:"pending"`  // the files that the next deployment runs
+}
+
+// refuseMigrated objects to migrations that create a table which the database has already. It is for a database without
+// a history, in which another tool has probably run them.
+func refuseMigrated(r *review, stored schema, pending []*migration) error {
+	for s := range allSteps(pending) {
+		if s.Op != syntax.OpCreate || s.Type != "table" || s.Target.Schema == tempSchema {
+			continue
+		}
+		name := s.Target.Object
+		isRebuild := s.table != nil && s.table.replaces != nil
+		if stored.has("table", name) && !isRebuild && !isBookkeeping(name) {
+			finding := s.at.errorf("the database has the table %s already, but no history of migrations", name)
+			return r.object(pending[0].file, finding, "name the last migration that has run with --baseline FILE")
+		}
+	}
+	return nil
+}
+
+// adopt adds the migrations up to the named file to the history, provided that the database has the schema that they
+// lead to.
+func (a *agenda) adopt(ctx context.Context, tx *client.SQLTx, r *review, name string) (*Baseline, error) {
+	files := slices.Concat(a.applied, a.pending)
+	last, err := findFile(files, name)
+	if err != nil {
+		return nil, fmt.Errorf("--baseline: %w", err)
+	}
+	n := slices.Index(a.pending, last) + 1
+	baseline := &Baseline{Recorded: fileNames(a.pending[:n]), Pending: fileNames(a.pending[n:])}
+	if n == 0 {
+		return baseline, nil
+	}
+	actual, err := readOutline(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	if err := compareBaseline(ctx, r, actual, files, len(a.applied)+n-1); err != nil {
+		return nil, err
+	}
+	for _, file := range a.pending[:n] {
+		if err := addToHistory(ctx, tx, file); err != nil {
+			return nil, err
+		}
+	}
+	return baseline, nil
+}
+
+// compareBaseline objects unless actual is the schema after the file at the index last.
+func compareBaseline(ctx context.Context, r *review, actual outline, files []*source, last int) error {
+	file := files[last]
+	differences, err := replay(ctx, files, actual)
+	if len(differences) <= last {
+		return r.object(file, fmt.Errorf("the schema of the baseline cannot be computed: %w", err), "correct the file")
+	}
+	var matching []string
+	for i, difference := range differences {
+		if difference == "" && i != last {
+			matching = append(matching, files[i].name)
+		}
+	}
+	others := strings.Join(matching, " or ")
+	if differences[last] != "" {
+		remedy := "change the database to match"
+		if others != "" {
+			remedy = "take " + others + " as the baseline"
+		}
+		finding := file.whole().errorf("the schema differs from the result of this migration (%s)", differences[last])
+		return r.object(file, finding, remedy)
+	}
+	if others != "" {
+		r.warn(file.whole().errorf("the schema is the same after %s: make sure that this is the last migration that has run", others))
+	}
+	return nil
+}
+
+// replay runs the files in a private database, as the tool that wrote them would, until a file fails. For each file that
+// has run, it returns how actual differs from the result.
+func replay(ctx context.Context, files []*source, actual outline) (differences []string, err error) {
+	defer func() {
+		if reason := recover(); reason != nil { // The engine panics if it runs out of memory.
+			err = fmt.Errorf("SQLite cannot run the migrations: %v", reason)
+		}
+	}()
+	db, err := sqlite3.Open(":memory:")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	db.SetInterrupt(ctx)
+	db.Limit(sqlite3.LIMIT_ATTACHED, 0)
+	_, errDDL := db.Config(sqlite3.DBCONFIG_DQS_DDL, true)
+	_, errDML := db.Config(sqlite3.DBCONFIG_DQS_DML, true)
+	if err := errors.Join(errDDL, errDML, fts5.Register(db), rtree.Register(db), db.Exec("PRAGMA foreign_keys=OFF")); err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		if err := replayFile(db, file); err != nil {
+			return differences, err
+		}
+		expected, err := localOutline(db)
+		if err != nil {
+			return differences, err
+		}
+		differences = append(differences, actual.difference(expected))
+	}
+	return differences, nil
+}
+
+// replayFile runs the statements that shape the schema. The others may need rows or functions of the application.
+func replayFile(db *sqlite3.Conn, file *source) error {
+	text, _ := upText(file)
+	statements, err := splitMigration(file, text)
+	if err != nil {
+		return err
+	}
+	for _, s := range statements {
+		class, _ := syntax.Classify(s.sql) // SQLite reports a syntax error itself.
+		isPragma := syntax.FirstWord(s.sql) == "PRAGMA"
+		if syntax.CountsRows(s.sql) || !isPragma && (class.Verb == syntax.VerbTune || class.Verb == syntax.VerbRead) {
+			continue
+		}
+		if err := db.Exec(s.sql); err != nil {
+			return s.at.wrap(err)
+		}
+	}
+	return nil
+}

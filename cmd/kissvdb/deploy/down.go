@@ -1,0 +1,135 @@
+package deploy
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// A down migration is SQL with which another tool undoes a migration. Some names and comments identify it beyond doubt,
+// and then it never runs. Others only suggest it, as in 7_scale_down.sql, and matter only if the SQL is destructive.
+
+const reasonDown = "it undoes a migration"
+
+// isDownFile reports whether a file is a down migration beyond doubt.
+func isDownFile(name string) bool { return strings.HasSuffix(name, ".down"+extension) }
+
+// These patterns match a file name in lower case, without its extension. Their groups hold the number and the stem.
+var (
+	downName = regexp.MustCompile(`^(?:(.+?)[-_. ]+(?:down|undo|rollback|revert)|u(\d.*)|(\d+)[-_.](?:down|undo|rollback)([-_.].+))$`)
+	upName   = regexp.MustCompile(`^(?:(.+?)[-_. ]+(?:up|do)|v(\d.*)|(\d+)[-_.](?:up|do)([-_.].+))$`)
+)
+
+// downTwins returns the files whose names suggest a down migration. Each has its twin, which is the migration that it
+// would undo, or nil if there is no such file.
+func downTwins(files []*source) map[*source]*source {
+	stems := map[*source]string{}
+	ups := map[string]*source{}
+	for _, file := range files {
+		if strings.Contains(file.name, "/") { // A tool that has a directory for each migration runs them all.
+			continue
+		}
+		name := strings.TrimSuffix(strings.ToLower(file.name), extension)
+		ups[name] = file
+		if match := upName.FindStringSubmatch(name); match != nil {
+			ups[strings.Join(match[1:], "")] = file
+		}
+		if match := downName.FindStringSubmatch(name); match != nil && !strings.HasSuffix(name, ".up") {
+			stems[file] = strings.Join(match[1:], "")
+		}
+	}
+	twins := map[*source]*source{}
+	for file, stem := range stems {
+		twins[file] = ups[stem]
+	}
+	return twins
+}
+
+// isDestructive reports whether a script removes, renames or overwrites anything.
+func isDestructive(script string) bool {
+	for _, sql := range syntax.Statements(script) {
+		s := step{Change: syntax.ParseChange(sql)}
+		if s.removesFromSchema() || s.Op == syntax.OpDelete || s.Op == syntax.OpUpdate || s.Overwrites {
+			return true
+		}
+	}
+	return false
+}
+
+// findSections returns the parts of text that lie between two kinds of comments, and contain statements.
+func findSections(text string, begins, ends func(offset int, comment string) bool) (sections spans) {
+	open := false
+	for offset, comment := range syntax.Comments(text) {
+		switch {
+		case !open && begins(offset, comment):
+			sections = append(sections, span{offset, len(text)})
+			open = true
+		case open && ends(offset, comment):
+			sections[len(sections)-1].end = offset
+			open = false
+		}
+	}
+	return slices.DeleteFunc(sections, func(s span) bool { return syntax.Count(text[s.start:s.end]) == 0 })
+}
+
+// These are the markers of goose, sql-migrate and dbmate.
+var (
+	downMarker = regexp.MustCompile(`(?i)^--\s*(\+goose\s+|\+migrate\s+|migrate:)down\b`)
+	upMarker   = regexp.MustCompile(`(?i)^--\s*(\+goose\s+|\+migrate\s+|migrate:)up\b`)
+)
+
+// cutDownSections returns text with spaces in place of the sections that are down migrations beyond doubt.
+func cutDownSections(text string) (string, spans) {
+	sections := findSections(text,
+		func(_ int, comment string) bool { return downMarker.MatchString(comment) },
+		func(_ int, comment string) bool { return upMarker.MatchString(comment) })
+	for _, s := range sections {
+		text = text[:s.start] + strings.Repeat(" ", s.end-s.start) + text[s.end:]
+	}
+	return text, sections
+}
+
+// These patterns match the result of markerWords.
+var (
+	downWords = regexp.MustCompile(`^((migrate|migration|goose|begin) )?(downs?|undo)( (migration|sql|script|section))?$`)
+	upWords   = regexp.MustCompile(`^((migrate|migration|goose|begin) )?ups?( (migration|sql|script|section))?$`)
+	// At the top of a file, rollbackWords more likely begins a note on how to undo the file.
+	rollbackWords = regexp.MustCompile(`^((rollback|revert|downgrade)( (migration|sql|script|section))?|create above drop below)$`)
+)
+
+// markerWords returns the words of a comment in lower case, without punctuation and without a remark in parentheses.
+func markerWords(comment string) string {
+	comment, _, _ = strings.Cut(strings.ToLower(comment), "(")
+	isPunctuation := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return strings.Join(strings.FieldsFunc(comment, isPunctuation), " ")
+}
+
+// reviewDownMarkers objects to destructive SQL after a comment that suggests a down migration.
+func (m *migration) reviewDownMarkers(r *review) error {
+	statements := statementSpans(m.text)
+	begins := func(offset int, comment string) bool {
+		preceding, between := statements.locate(offset)
+		if !between || !m.file.beginsLine(offset) {
+			return false
+		}
+		words := markerWords(comment)
+		label, _, _ := strings.Cut(comment, ":")
+		return downWords.MatchString(words) || preceding > 0 && (rollbackWords.MatchString(words) || markerWords(label) == "down")
+	}
+	ends := func(offset int, comment string) bool {
+		_, between := statements.locate(offset)
+		return between && upWords.MatchString(markerWords(comment))
+	}
+	for _, s := range findSections(m.text, begins, ends) {
+		finding := m.file.at(s.start).errorf("the comment seems to begin a down migration, but the SQL after it runs like any other")
+		if !isDestructive(m.text[s.start:s.end]) {
+			r.warn(finding)
+		} else if err := r.object(m.file, finding, `write "-- migrate:down" to skip that SQL`); err != nil {
+			return err
+		}
+	}
+	return nil
+}

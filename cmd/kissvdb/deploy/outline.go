@@ -1,0 +1,170 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// An outline describes a schema regardless of how its statements are written. It maps the folded name of each table and
+// view to a list of facts, such as its columns, constraints, indexes and triggers.
+type outline map[string][]string
+
+// selectFacts returns rows of a table's name, a fact, and SQL that belongs to the fact. For the fact "table", the SQL is
+// the definition of an ordinary table, which has the clauses that no pragma shows.
+const selectFacts = `WITH
+  objects AS (SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'),
+  tables AS (SELECT name, sql FROM objects WHERE sql LIKE 'CREATE TABLE%')
+SELECT name AS "table", 'table' AS fact, sql FROM tables
+UNION ALL SELECT tbl_name, '', sql FROM objects WHERE sql NOT LIKE 'CREATE TABLE%'
+UNION ALL SELECT t.name, format('column %d, %s', c.cid + 1, c.name),
+    c.type || iif(c."notnull", ' not null', '') || ifnull(' default ' || c.dflt_value, '')
+  FROM tables t, pragma_table_xinfo(t.name) c
+UNION ALL SELECT t.name, format('primary key (%s)', group_concat(c.name, ', ' ORDER BY c.pk)), ''
+  FROM tables t, pragma_table_xinfo(t.name) c WHERE c.pk GROUP BY t.name
+UNION ALL SELECT t.name, format('unique (%s)', group_concat(c.name, ', ' ORDER BY c.seqno)), ''
+  FROM tables t, pragma_index_list(t.name) i, pragma_index_info(i.name) c WHERE i.origin = 'u' GROUP BY i.name
+UNION ALL SELECT t.name, format('foreign key (%s) references %s (%s) on update %s on delete %s',
+    group_concat(k."from", ', ' ORDER BY k.seq), k."table",
+    group_concat(ifnull(k."to", (SELECT name FROM pragma_table_info(k."table") WHERE pk = k.seq + 1)), ', ' ORDER BY k.seq),
+    k.on_update, k.on_delete), ''
+  FROM tables t, pragma_foreign_key_list(t.name) k GROUP BY t.name, k.id`
+
+func readOutline(ctx context.Context, q querier) (outline, error) {
+	rows, err := query[struct{ Table, Fact, SQL string }](ctx, q, selectFacts)
+	o := outline{}
+	for _, row := range rows {
+		o.add(row.Table, row.Fact, row.SQL)
+	}
+	return o, err
+}
+
+func localOutline(db *sqlite3.Conn) (outline, error) {
+	rows, _, err := db.Prepare(selectFacts)
+	if err != nil {
+		return nil, err
+	}
+	o := outline{}
+	for rows.Step() {
+		o.add(rows.ColumnText(0), rows.ColumnText(1), rows.ColumnText(2))
+	}
+	return o, errors.Join(rows.Err(), rows.Close())
+}
+
+// add adds a row of selectFacts.
+func (o outline) add(table, fact, sql string) {
+	table = syntax.FoldName(table)
+	var words []string
+	for token := range syntax.Tokens(sql) {
+		if token[0] != '\'' {
+			token = syntax.TokenName(token)
+		}
+		words = append(words, token)
+	}
+	if fact == "table" {
+		o[table] = append(o[table], tableClauses(words)...)
+		return
+	}
+	o[table] = append(o[table], strings.TrimSpace(syntax.FoldName(fact)+" "+strings.Join(words, " ")))
+}
+
+// tableClauses returns the clauses of a CREATE TABLE statement that no pragma shows.
+func tableClauses(words []string) (clauses []string) {
+	var column string // the first word of the current column or constraint
+	depth := 0
+	for i, word := range words {
+		rest := words[i:]
+		if depth == 1 && (words[i-1] == "(" || words[i-1] == ",") {
+			column = word
+		}
+		switch word {
+		case "(":
+			depth++
+		case ")":
+			depth--
+		case "check":
+			clauses = append(clauses, throughGroup(rest))
+		case "as":
+			if depth == 1 {
+				clauses = append(clauses, column+" "+throughGroup(rest))
+			}
+		case "collate", "conflict":
+			clauses = append(clauses, column+" "+strings.Join(rest[:min(2, len(rest))], " "))
+		case "autoincrement", "deferred", "stored", "strict":
+			clauses = append(clauses, word)
+		case "without":
+			clauses = append(clauses, "without rowid")
+		}
+	}
+	return clauses
+}
+
+// throughGroup joins the first word with the parenthesized group that follows it.
+func throughGroup(words []string) string {
+	depth := 0
+	for i, word := range words {
+		switch word {
+		case "(":
+			depth++
+		case ")":
+			depth--
+		}
+		if i > 0 && depth <= 0 {
+			return strings.Join(words[:i+1], " ")
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// bookkeeping matches the names of the tables in which this command and other tools keep their state.
+var bookkeeping = regexp.MustCompile(`^(kissvdb_statements|goose_db_version|alembic_version|flyway_schema_history|` +
+	`atlas_schema_revisions|schema_?version|_cf_\w+|_litestream_\w+|(\w*_)?migrations?(_lock)?)$`)
+
+func isBookkeeping(table string) bool { return bookkeeping.MatchString(table) }
+
+// maxDifferences is the number of differences that an error lists.
+const maxDifferences = 5
+
+// difference describes how the database with the outline o differs from expected. It returns "" if they are equal.
+func (o outline) difference(expected outline) string {
+	var found []string
+	for _, table := range sortedKeys(expected) {
+		if o[table] == nil {
+			found = append(found, "the database lacks "+table)
+			continue
+		}
+		for _, fact := range subtract(expected[table], o[table]) {
+			found = append(found, fmt.Sprintf("%s lacks %.200q", table, fact))
+		}
+		for _, fact := range subtract(o[table], expected[table]) {
+			found = append(found, fmt.Sprintf("%s also has %.200q", table, fact))
+		}
+	}
+	for _, table := range sortedKeys(o) {
+		if expected[table] == nil && !isBookkeeping(table) {
+			found = append(found, "the database also has "+table)
+		}
+	}
+	if len(found) > maxDifferences {
+		found = append(found[:maxDifferences], fmt.Sprintf("and %d more", len(found)-maxDifferences))
+	}
+	return strings.Join(found, "; ")
+}
+
+// subtract returns the facts that remain if each of the others cancels one equal fact.
+func subtract(facts, others []string) []string {
+	facts = slices.Clone(facts)
+	for _, other := range others {
+		if i := slices.Index(facts, other); i >= 0 {
+			facts = slices.Delete(facts, i, i+1)
+		}
+	}
+	return facts
+}

@@ -1,0 +1,208 @@
+package deploy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const (
+	columnsOfP = " (id INTEGER PRIMARY KEY AUTOINCREMENT, boss REFERENCES p ON DELETE CASCADE);\n"
+	// In shop, c is a child of p and has no key, so that duplicates would go unnoticed.
+	shop = "CREATE TABLE P" + columnsOfP + `CREATE TABLE c (p REFERENCES p ON DELETE CASCADE, x);
+		INSERT INTO p VALUES (1, NULL), (2, NULL), (9, NULL);
+		DELETE FROM p WHERE id = 9;
+		INSERT INTO c VALUES (1, 'a'), (2, 'b');`
+	rowsOfC = `[1,"a"] [2,"b"]`
+	// relatives adds a self-reference, a child with a key, a grandchild, and a child with SET NULL.
+	relatives = `UPDATE p SET boss = 1 WHERE id = 2;
+		CREATE TABLE k (id INTEGER PRIMARY KEY, p REFERENCES p ON DELETE CASCADE);
+		CREATE TABLE g (k REFERENCES k ON DELETE CASCADE);
+		CREATE TABLE n (p REFERENCES p ON DELETE SET NULL);
+		INSERT INTO k VALUES (5, 2); INSERT INTO g VALUES (5); INSERT INTO n VALUES (2);`
+
+	createNew   = "CREATE TABLE new_p" + columnsOfP
+	copyP       = "INSERT INTO new_p SELECT * FROM p;\n"
+	dropP       = "DROP TABLE p;\n"
+	renameNew   = "ALTER TABLE new_p RENAME TO p;\n"
+	rebuildP    = createNew + copyP + dropP + renameNew
+	renameFirst = "ALTER TABLE p RENAME TO old_p; CREATE TABLE p" + columnsOfP + "INSERT INTO p SELECT * FROM old_p;\n"
+	saveC       = "CREATE TABLE saved AS SELECT * FROM c;\n"
+	restoreC    = "INSERT INTO c SELECT * FROM saved; DROP TABLE saved;\n"
+
+	// nextFile and nextDeployment divide the script of a test.
+	nextFile       = "\x01"
+	nextDeployment = "\x02"
+)
+
+func rebuildC(columns string) string {
+	return "CREATE TABLE tmp (" + columns + "); INSERT INTO tmp SELECT * FROM c; DROP TABLE c; ALTER TABLE tmp RENAME TO c;"
+}
+
+// prepare deploys shop and all but the last deployment of a script, and returns the files of the last deployment.
+func (db *database) prepare(script string) (last files) {
+	db.t.Helper()
+	last = files{first: shop}
+	number := 1
+	for deployment := range strings.SplitSeq(script, nextDeployment) {
+		db.deploy(last)
+		last = files{}
+		for text := range strings.SplitSeq(deployment, nextFile) {
+			number++
+			last[fmt.Sprintf("migrations/%d.sql", number)] = text
+		}
+	}
+	return last
+}
+
+func TestRebuildKeepsRows(t *testing.T) {
+	const recreate = "CREATE TABLE main.p" + columnsOfP
+	for name, script := range map[string]string{
+		"no pragma":   rebuildP,
+		"keys off":    keysOff + rebuildP,
+		"deferred":    "PRAGMA defer_foreign_keys=ON;" + rebuildP,
+		"Drizzle":     keysOff + rebuildC("p REFERENCES p ON DELETE CASCADE, x") + "PRAGMA foreign_keys=ON;" + rebuildP,
+		"twice":       rebuildP + rebuildP,
+		"savepoints":  "SAVEPOINT a;" + dropP + "ROLLBACK TO a;" + rebuildP + "RELEASE a",
+		"quoted":      createNew + "INSERT INTO `NEW_P` SELECT * FROM main.[p]; DROP TABLE IF EXISTS 'P';" + renameNew,
+		"backup":      "CREATE TABLE b AS SELECT * FROM p;" + dropP + recreate + "INSERT INTO p SELECT * FROM b; DROP TABLE b",
+		"temporary":   "CREATE TEMP TABLE p AS SELECT * FROM p; DROP TABLE main.p;" + recreate + "INSERT INTO main.p SELECT * FROM p",
+		"without ids": createNew + "INSERT INTO new_p (boss) SELECT boss FROM p;" + dropP + renameNew,
+		"four files":  createNew + nextFile + copyP + nextFile + dropP + nextFile + renameNew,
+		"copied once": createNew + copyP + nextDeployment + dropP + renameNew,
+		"idempotent":  "CREATE TABLE b AS SELECT * FROM k;" + rebuildP + "INSERT OR IGNORE INTO k SELECT * FROM b",
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			db.deploy(db.prepare(relatives + nextDeployment + script))
+			db.expectDeleted("")
+			db.expectWarnings()
+			db.run("INSERT INTO p DEFAULT VALUES")
+			db.expect("SELECT * FROM p", "[1,null] [2,1] [10,null]")
+			db.expect("SELECT * FROM c", rowsOfC)
+			db.expect("SELECT * FROM k, g, n", "[5,2,5,2]")
+		})
+	}
+}
+
+// TestDrops checks which drops run as written. Each script must give the same rows as an upgrade and in an empty database.
+func TestDrops(t *testing.T) {
+	const reset = dropP + "CREATE TABLE p" + columnsOfP
+	const other = "CREATE TABLE q (id PRIMARY KEY); CREATE TABLE r (q REFERENCES q %s); INSERT INTO q VALUES (1); INSERT INTO r VALUES (1);"
+	for name, c := range map[string]struct{ script, rows, deleted string }{
+		"for good":        {dropP, "", "{P 2} {c 2}"},
+		"archived":        {"CREATE TABLE archive AS SELECT * FROM p;" + dropP, "", "{P 2} {c 2}"},
+		"reset":           {reset, "", "{P 2} {c 2}"},
+		"reset and seeds": {reset + "INSERT INTO p (boss) VALUES (NULL), (NULL); INSERT INTO c VALUES (1, 'y'), (2, 'z')", `[1,"y"] [2,"z"]`, "{P 2} {c 2}"},
+		"beside rebuild":  {fmt.Sprintf(other, "ON DELETE CASCADE") + nextDeployment + "DROP TABLE q;" + rebuildP, rowsOfC, "{q 1} {r 1}"},
+		"parent first":    {fmt.Sprintf(other, "") + nextDeployment + "DROP TABLE q; DROP TABLE r", rowsOfC, "{q 1} {r 1}"},
+		"detached":        {dropP + keysOff + rebuildC("p, x"), rowsOfC, "{P 2}"},
+		"column dropped":  {dropP + "ALTER TABLE c DROP COLUMN p", `["a"] ["b"]`, "{P 2}"},
+		"renamed first":   {renameFirst + "DROP TABLE old_p;" + rebuildC("p REFERENCES p, x"), rowsOfC, ""},
+
+		"restored":         {saveC + rebuildP + restoreC, rowsOfC, ""},
+		"restored later":   {saveC + nextDeployment + rebuildP + restoreC, rowsOfC, "{saved 2}"},
+		"restored changed": {saveC + rebuildP + "INSERT INTO c SELECT p, upper(x) FROM saved", `[1,"A"] [2,"B"]`, ""},
+		"seeded again":     {rebuildP + "INSERT INTO c VALUES (1, 'a'); INSERT INTO c VALUES (2, 'b')", rowsOfC, ""},
+		"other seeds":      {rebuildP + "INSERT INTO c SELECT id, 'z' FROM p", rowsOfC + ` [1,"z"] [2,"z"]`, ""},
+		"seeds and column": {rebuildP + "ALTER TABLE c ADD y; INSERT INTO c VALUES (1, 'z', 0); ALTER TABLE c DROP y", rowsOfC + ` [1,"z"]`, ""},
+
+		"delete after rebuild": {rebuildP + "DELETE FROM p WHERE id = 1", `[2,"b"]`, "{P 1} {c 1}"},
+		"replace":              {"REPLACE INTO p VALUES (1, NULL)", `[2,"b"]`, "{c 1}"},
+		"filtered copy":        {strings.Replace(rebuildC("p, x"), "FROM c", "FROM c WHERE p = 2", 1), `[2,"b"]`, "{c 1}"},
+		"rename":               {"ALTER TABLE p RENAME TO q; DELETE FROM q WHERE id = 1", `[2,"b"]`, "{P 1} {c 1}"},
+		"trigger":              {"CREATE TABLE t (x); CREATE TRIGGER t INSERT ON t BEGIN DELETE FROM c; END; INSERT INTO t VALUES (1)", "", "{c 2}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			db.deploy(db.prepare(c.script))
+			db.expect("SELECT * FROM c", c.rows)
+			db.expectDeleted(c.deleted)
+
+			db.c = startCluster(t, 1).Client()
+			db.deploy(nil)
+			db.expect("SELECT * FROM c", c.rows)
+			db.expectDeleted("")
+		})
+	}
+}
+
+func TestRefusedRebuilds(t *testing.T) {
+	const (
+		trigger  = "CREATE TRIGGER cap BEFORE INSERT ON p BEGIN SELECT 1; END;" + nextDeployment
+		index    = "INSERT INTO f (f) VALUES ('rebuild');"
+		search   = "UPDATE c SET rowid = rowid + 5; CREATE VIRTUAL TABLE f USING fts5 (x, content = 'C');" + index + nextDeployment
+		saveK    = relatives + nextDeployment + "CREATE TABLE b AS SELECT * FROM k;" + rebuildP
+		dangling = "the table c refers to the missing table old_p"
+		orphans  = "a foreign key is violated"
+	)
+	for name, c := range map[string]struct {
+		script, want string
+		repair       string // a later file with which the script succeeds
+		evenAllowed  string // the error with --allow, if any
+	}{
+		"orphans":        {script: strings.Replace(rebuildP, "FROM p", "FROM p WHERE id = 1", 1), want: orphans, evenAllowed: orphans},
+		"renamed first":  {script: renameFirst + "DROP TABLE old_p", want: dangling, evenAllowed: orphans},
+		"dropped later":  {script: renameFirst + nextDeployment + "DROP TABLE old_p", want: dangling, evenAllowed: orphans},
+		"empty child":    {script: "DELETE FROM c;" + renameFirst + "DROP TABLE old_p", want: dangling, repair: rebuildC("p REFERENCES p, x")},
+		"view":           {script: "DROP TABLE c; CREATE VIEW v AS SELECT * FROM p;" + renameFirst + "DROP TABLE old_p", want: "the view v refers"},
+		"mistyped table": {script: keysOff + "DELETE FROM c;" + rebuildC("p REFERENCES pp, x"), want: "missing table pp"},
+		"never renamed":  {script: createNew + copyP + dropP, want: "rename new_p to p", repair: renameNew},
+
+		"some children": {script: relatives + nextDeployment + saveC + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
+		"some rows":     {script: saveC + rebuildP + "INSERT INTO c SELECT * FROM saved LIMIT 1", want: "c with 3 rows instead of 2"},
+		"conflict":      {script: saveK + "INSERT INTO k SELECT * FROM b", want: "line 3 has kept the rows", evenAllowed: "UNIQUE"},
+		"replaced":      {script: saveK + "REPLACE INTO k SELECT * FROM b", want: "g with 0 rows instead of 1"},
+
+		"trigger":          {script: trigger + rebuildP, want: "3.sql:3: the rebuild of p loses the trigger cap", repair: "DROP TRIGGER IF EXISTS cap"},
+		"trigger keys off": {script: trigger + keysOff + rebuildP, want: "trigger cap", repair: strings.TrimSuffix(trigger, nextDeployment)},
+		"searched column":  {script: search + "ALTER TABLE c RENAME x TO y", want: "full-text table f (no such column", repair: "DROP TABLE f"},
+		"searched table":   {script: search + "ALTER TABLE c RENAME TO d", want: "full-text table f (no such table", repair: "ALTER TABLE d RENAME TO c"},
+		"searched rowids":  {script: search + rebuildC("p, x"), want: "index does not match", repair: index},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			last := db.prepare(c.script)
+			db.refuse(last, c.want)
+			name := sortedKeys(last)[0]
+			if c.repair != "" {
+				_, err := db.try(files{name: last[name], "migrations/9.sql": c.repair}, dryRun)
+				must(t, err)
+			}
+			if c.evenAllowed == "" {
+				db.refuse(last, "--allow "+strings.TrimPrefix(name, "migrations/"))
+			}
+			db.options.Allow = []string{name}
+			if c.evenAllowed == "" {
+				db.deploy(last)
+			} else {
+				db.refuse(last, c.evenAllowed)
+			}
+		})
+	}
+}
+
+func TestTriggerOfSameDeployment(t *testing.T) {
+	db := start(t)
+	db.deploy(files{first: shop + "CREATE TRIGGER cap BEFORE INSERT ON p BEGIN SELECT 1; END", second: rebuildP})
+	db.expectWarnings("loses the trigger cap")
+}
+
+// TestCounter checks the id of a row that a migration inserts after it has rebuilt the table.
+func TestCounter(t *testing.T) {
+	const insert = "INSERT INTO p DEFAULT VALUES"
+	for name, c := range map[string]struct{ script, id string }{
+		"before the drop": {createNew + copyP + "INSERT INTO new_p DEFAULT VALUES;" + dropP + renameNew, "[10]"},
+		"empty table":     {"DELETE FROM p;" + rebuildP + insert, "[10]"},
+		"old table stays": {renameFirst + insert, "[10]"},
+		"set by the file": {rebuildP + "UPDATE sqlite_sequence SET seq = 4;" + insert, "[5]"},
+		"beyond 2^53":     {"UPDATE sqlite_sequence SET seq = 9007199254740993;" + rebuildP + insert, "[9007199254740994]"},
+		"removed":         {strings.Replace(rebuildP, "AUTOINCREMENT", "", 1) + insert, "[3]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			db.deploy(db.prepare(c.script))
+			db.expect("SELECT max(id) FROM p", c.id)
+		})
+	}
+}

@@ -1,0 +1,45 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A review decides about findings that are probably mistakes, but that the user may accept with --allow.
+type review struct {
+	allowed []*source
+	onWarn  func(string) // may be nil
+	warned  map[string]bool
+}
+
+func newReview(d *Directory, options Options) (*review, error) {
+	r := &review{onWarn: options.Warn, warned: map[string]bool{}}
+	for _, name := range options.Allow {
+		file, err := findFile(slices.Concat(d.migrations, d.setFiles, d.programs), name)
+		if err != nil {
+			return nil, fmt.Errorf("--allow: %w", err)
+		}
+		r.allowed = append(r.allowed, file)
+	}
+	return r, nil
+}
+
+func (r *review) allows(file *source) bool { return slices.Contains(r.allowed, file) }
+
+// warn reports a finding once, even if the deployment starts over.
+func (r *review) warn(finding error) {
+	message := finding.Error()
+	if r.onWarn != nil && !r.warned[message] {
+		r.warned[message] = true
+		r.onWarn(message)
+	}
+}
+
+// object returns the error that refuses a file because of a finding. If the file is allowed, it only warns.
+func (r *review) object(file *source, finding error, remedy string) error {
+	if r.allows(file) {
+		r.warn(finding)
+		return nil
+	}
+	return fmt.Errorf("%w: %s, or accept this with --allow %s", finding, remedy, file.name)
+}
