@@ -2,6 +2,7 @@ package offline
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
@@ -27,7 +29,7 @@ type Contents struct {
 	Keys      int            `json:"keys"`        // the number of keys, not counting documents
 	Documents map[string]int `json:"documents"`
 	Vectors   []VectorCount  `json:"vectors"`
-	Tables    map[string]int `json:"tables"` // the number of rows in each table
+	Tables    map[string]int `json:"tables"` // the number of rows in each table that can be scanned
 	// Complete is false if the source has later changes that a gap in its log makes unreachable.
 	Complete bool `json:"complete"`
 }
@@ -84,6 +86,11 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 	}
 	for _, table := range tables {
 		rows, err := column(ctx, store, `SELECT count(*) FROM "`+strings.ReplaceAll(table, `"`, `""`)+`"`)
+		// Some intact virtual tables cannot be scanned, such as a full-text table without content and column sizes.
+		// Damage has other codes.
+		if refused, ok := errors.AsType[*fault.Error](err); ok && refused.SQLiteCode == "SQLITE_ERROR" {
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("table %s: %w", table, err)
 		}

@@ -114,9 +114,6 @@ func TestEveryKindOfTable(t *testing.T) {
 			})
 		}
 	}
-	// Reading a backup counts the rows of every table, which these tables do not allow.
-	mustRun(t, from, "DROP TABLE nowhere; DROP TABLE sizeless; DROP TABLE widowed; DROP TABLE renamed")
-	incomplete.Tables = incomplete.Tables[:3]
 	withBackup(t, from, func(restore func(context.Context, Restore, string) string) {
 		to := startSQL(t)
 		for range 2 {
