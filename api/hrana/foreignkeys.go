@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -107,7 +108,7 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 		return nil, s.db.ReadOnly
 	case !s.ForeignKeysOff:
 	case s.Tx.ID == "":
-		return s.execAfter(ctx, foreignKeysOff, statements...)
+		return s.execWithKeysOff(ctx, statements)
 	default:
 		// Sending the pragma at BEGIN would have taken the write lock too early.
 		if err := s.switchKeys(ctx, foreignKeysOff, false); err != nil {
@@ -116,6 +117,31 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 	}
 	results, err := s.db.exec(ctx, s.Tx.ID, statements...)
 	return results, s.noteOutcome(err)
+}
+
+// execWithKeysOff runs statements outside a transaction. In the middle of a rebuild, a parent may lack the unique index
+// that makes its children's keys valid, so the check of foreign keys does not stop the steps that change no rows.
+func (s *stream) execWithKeysOff(ctx context.Context, statements []record.SQLStatement) ([]record.SQLResult, error) {
+	results, err := s.execAfter(ctx, foreignKeysOff, statements...)
+	if failsKeyCheck(err) && !slices.ContainsFunc(statements, mayChangeRows) {
+		return s.execAfter(ctx, foreignKeysUnchecked, statements...)
+	}
+	return results, err
+}
+
+// failsKeyCheck reports whether err refuses orphans or an invalid foreign key. SQLite has no code for the latter.
+func failsKeyCheck(err error) bool {
+	f, refused := refusal(err)
+	return refused && (f.SQLiteCode == violation || strings.HasPrefix(f.Message, "foreign key mismatch"))
+}
+
+// mayChangeRows reports whether st may change the rows of an existing table.
+func mayChangeRows(st record.SQLStatement) bool {
+	c := syntax.ParseChange(string(st.SQL))
+	if c.Op == syntax.OpDrop {
+		return c.Type == "table"
+	}
+	return c.Op != syntax.OpCreate && c.Op != syntax.OpRename
 }
 
 // execAfter runs a pragma and statements as one record, outside a transaction. It returns the statements' results.

@@ -100,6 +100,18 @@ func TestRebuildKeepsChildren(t *testing.T) {
 	}
 }
 
+// TestRebuildWithUniqueIndex rebuilds a parent whose key is invalid until the last statement.
+func TestRebuildWithUniqueIndex(t *testing.T) {
+	const index = "CREATE UNIQUE INDEX by_v ON t (v);"
+	for _, script := range []string{rebuild, "DROP INDEX by_v;" + rebuild} {
+		c := connect(t).family(t, "CASCADE")
+		c.apart(index + "ALTER TABLE child ADD v REFERENCES t (v); UPDATE child SET v = 1")
+		c.must(split(off + script + index)...)
+		c.want("DELETE FROM t", violation)
+		c.want("SELECT count(*) FROM child JOIN t USING (v)", "1")
+	}
+}
+
 func TestDropAfterPragma(t *testing.T) {
 	const aside = "ALTER TABLE t RENAME TO old;"
 	shared := connect(t)
