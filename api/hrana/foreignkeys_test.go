@@ -221,8 +221,15 @@ func TestPragmaWithFullMemory(t *testing.T) {
 	c.must("BEGIN", drop, "COMMIT")
 
 	c.Principal = []byte("bob")
+	c.apart(off)
+	c.wantRemembered(true)
+}
+
+func TestPragmaThatIsNotRemembered(t *testing.T) {
+	c := connect(t)
+	c.Principal = make([]byte, 1<<16) // The name of its key is too long.
 	body, _ := json.Marshal(object{"requests": []any{execute(off)}})
-	if _, err := c.Pipeline(t.Context(), body); !fault.Is(err, fault.InsufficientStorage) {
-		t.Errorf("a pragma that is not remembered has the error %v", err)
+	if _, err := c.Pipeline(t.Context(), body); err == nil || !strings.Contains(err.Error(), "cannot remember") {
+		t.Errorf("the request has the error %v", err)
 	}
 }

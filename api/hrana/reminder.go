@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// reminderPrefix begins the keys of reminders. access.IsBookkeeping recognizes these keys.
-	reminderPrefix = "_kissvdb.libsql:"
 	// reminderLife is how long the cluster remembers the pragma.
 	reminderLife = time.Hour
 	// renewalPause is how long a repeated pragma causes no write. Some clients send it on every connection.
@@ -92,9 +90,9 @@ func (m *memory) noteDrops(dropped tableSet, now *schema) {
 // key is a hash of the secret, against which a reader of the name could test guesses.
 func (c Client) reminderKey() []byte {
 	if c.Trusted {
-		return []byte(reminderPrefix + "key")
+		return []byte(record.ReminderPrefix + "key")
 	}
-	return hex.AppendEncode([]byte(reminderPrefix), c.Principal)
+	return hex.AppendEncode([]byte(record.ReminderPrefix), c.Principal)
 }
 
 // load reads the reminder, unless the request has done so already. A client that cannot write has none.
@@ -162,11 +160,6 @@ func (m *memory) change(d *database) func(context.Context) (record.Result, error
 		put.KeepTTL, put.IfRevision = true, revision
 	}
 	return func(ctx context.Context) (record.Result, error) {
-		res, err := d.Keys.Put(ctx, put, nil)
-		if m.fresh && m.stored != nil && fault.Is(err, fault.InsufficientStorage) {
-			// A full cluster still renews keys, so a client that sends the pragma on every connection can still read.
-			return d.Keys.Touch(ctx, record.StateTouch{Key: key, TTL: put.TTL.Value}, nil)
-		}
-		return res, err
+		return d.Keys.Put(ctx, put, nil)
 	}
 }

@@ -1,6 +1,10 @@
 package record
 
-import "github.com/kissvdb/kissvdb/internal/fault"
+import (
+	"bytes"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
 
 // minBatchPut is the minimum encoded size of a put in a batch: its length, kind, flags and two empty byte
 // strings.
@@ -49,6 +53,17 @@ func DecodeStatePut(rec []byte) (StatePut, error) {
 	p.TTL = r.optional(flags, flagTTL, "put ttl")
 	p.IfRevision = r.optional(flags, flagIfRevision, "put if_revision")
 	return p, r.Done("put")
+}
+
+// ReminderPrefix begins the keys in which the nodes remember a libSQL client's PRAGMA foreign_keys=OFF.
+const ReminderPrefix = "_kissvdb.libsql:"
+
+// isReminder reports whether a StatePut writes a small value under ReminderPrefix. A client that sends the pragma
+// whenever it connects needs that write before it can read or delete.
+func isReminder(rec []byte) bool {
+	const maxBytes = 64 << 10
+	p, err := DecodeStatePut(rec)
+	return err == nil && len(rec) <= maxBytes && bytes.HasPrefix(p.Key, []byte(ReminderPrefix))
 }
 
 func (p *StatePut) validate() error {
