@@ -25,8 +25,9 @@ var (
 // violation is the code of a write that would leave rows without their parent.
 const violation = "SQLITE_CONSTRAINT_FOREIGNKEY"
 
-// maxForgetWait is how long PRAGMA foreign_keys=ON waits for the reminder. The pragma also succeeds without a quorum.
-const maxForgetWait = time.Second
+// maxReminderWait limits the wait for the reminder if a statement's result does not depend on it. For example,
+// PRAGMA foreign_keys=ON also succeeds without a quorum.
+const maxReminderWait = time.Second
 
 // keysAreOff reports whether the stream or its transaction has turned foreign keys off.
 func (st *state) keysAreOff() bool { return st.ForeignKeysOff || st.Tx.ForeignKeysOff }
@@ -78,7 +79,7 @@ func (s *stream) remember(ctx context.Context) error {
 }
 
 func (s *stream) forget(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxForgetWait)
+	ctx, cancel := context.WithTimeout(ctx, maxReminderWait)
 	defer cancel()
 	if s.memory.load(ctx, &s.db) == nil {
 		s.memory.turnOn(s.Tx.ID != "")
@@ -208,16 +209,20 @@ func (s *stream) dropAndCommit(ctx context.Context, drop *statement) ([]record.S
 	if err != nil {
 		return nil, err
 	}
+	isReplaced, err := s.isReplaced(ctx, drop, now)
+	if err != nil {
+		return nil, err
+	}
 	isParent := drop.drops.overlaps(now.parents)
 	pragma := foreignKeysOff
-	if isParent && now.hasCreated(s.memory.current, drop.drops) {
+	if isParent && isReplaced {
 		pragma = foreignKeysUnchecked // The children lack their parent until the new table takes its name.
 	}
 	results, err := s.execAfter(ctx, pragma, drop.SQLStatement)
 	switch f, refused := refusal(err); {
 	case refused && f.SQLiteCode == violation:
 		advised := *f
-		advised.Message += ": after PRAGMA foreign_keys=OFF, create a table's replacement before you drop it; " +
+		advised.Message += ": after PRAGMA foreign_keys=OFF, create and fill a table's replacement before you drop it; " +
 			"to drop it for good, first drop or delete what refers to it"
 		return nil, &advised
 	case refused && !isParent:

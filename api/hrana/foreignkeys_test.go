@@ -141,6 +141,15 @@ func TestDropAfterPragma(t *testing.T) {
 	}
 }
 
+func TestDropAfterFailedCopy(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	c.apart(off + "CREATE TABLE new (id INTEGER PRIMARY KEY, v REFERENCES t)")
+	c.another().want("INSERT INTO new SELECT id, 7 FROM t", violation)
+	c.another().want(drop, violation)
+	c.apart("INSERT INTO new SELECT * FROM t;" + drop + rename)
+	c.want("SELECT count(*) FROM child JOIN t USING (id)", "1")
+}
+
 // TestDropBesideInvalidKey checks that a foreign key which SQLite cannot check does not prevent unrelated drops.
 func TestDropBesideInvalidKey(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")

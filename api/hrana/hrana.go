@@ -12,6 +12,7 @@
 //	stream.go       statements and transactions
 //	foreignkeys.go  PRAGMA foreign_keys, and its effect on writes and drops
 //	reminder.go     how the cluster remembers that pragma for other streams
+//	replacement.go  whether a table that is dropped has a replacement
 //	schema.go       the tables of the database, and which of them are parents
 //	database.go     the calls of node.SQL, and their retries
 package hrana

@@ -29,6 +29,8 @@ type reminder struct {
 	Lasting bool `json:"lasting"`
 	// Used is true once the reminder has protected the drop of a parent table.
 	Used bool `json:"used"`
+	// FailedCopies maps each parent whose rows could not be copied to the table that should have received them.
+	FailedCopies map[uint32]uint32 `json:"failed_copies,omitempty"`
 }
 
 // memory is one request's view of its credential's reminder. The request loads the reminder when a statement needs it,

@@ -16,10 +16,12 @@ import (
 // to be refused, but not to delete rows.
 type tableSet []uint32
 
+func hashName(name string) uint32 { return crc32.ChecksumIEEE([]byte(syntax.FoldName(name))) }
+
 func newTableSet(names ...string) tableSet {
 	set := make(tableSet, len(names))
 	for i, name := range names {
-		set[i] = crc32.ChecksumIEEE([]byte(syntax.FoldName(name)))
+		set[i] = hashName(name)
 	}
 	slices.Sort(set)
 	return set
@@ -38,7 +40,8 @@ func (s tableSet) without(other tableSet) tableSet {
 
 // schema describes the tables of the database.
 type schema struct {
-	tables  tableSet
+	names   []string
+	tables  tableSet // the hashes of names
 	parents tableSet // the tables to which another table refers, whether they exist or not
 }
 
@@ -58,18 +61,25 @@ const schemaQuery = `WITH tables AS (SELECT name FROM main.sqlite_schema WHERE t
 
 // schema returns the schema as tx sees it.
 func (d *database) schema(ctx context.Context, tx string) (*schema, error) {
-	q := record.SQLStatement{SQL: []byte(schemaQuery)}
-	var res record.SQLResult
-	err := d.retry(ctx, func() (offset uint64, err error) {
-		res, offset, err = d.collect(ctx, tx, q)
-		return offset, err
-	})
+	value, err := d.value(ctx, tx, schemaQuery)
 	if err != nil {
 		return nil, err
 	}
 	var names struct{ Tables, Parents []string }
-	if err := json.Unmarshal(res.Rows[0][0].Bytes, &names, jsontext.AllowInvalidUTF8(true)); err != nil {
+	if err := json.Unmarshal(value.Bytes, &names, jsontext.AllowInvalidUTF8(true)); err != nil {
 		return nil, err
 	}
-	return &schema{tables: newTableSet(names.Tables...), parents: newTableSet(names.Parents...)}, nil
+	return &schema{names: names.Tables, tables: newTableSet(names.Tables...), parents: newTableSet(names.Parents...)}, nil
+}
+
+// value runs a query that returns exactly one value.
+func (d *database) value(ctx context.Context, tx, sql string) (value record.SQLValue, err error) {
+	err = d.retry(ctx, func() (uint64, error) {
+		res, offset, err := d.collect(ctx, tx, record.SQLStatement{SQL: []byte(sql)})
+		if err == nil {
+			value = res.Rows[0][0]
+		}
+		return offset, err
+	})
+	return value, err
 }

@@ -302,6 +302,7 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 	}
 	done, err := s.execProtected(ctx, statements)
 	if err != nil {
+		s.noteFailedWrite(ctx, statements[0])
 		return nil, err
 	}
 	s.Tx.Wrote, s.CountersLost = s.Tx.ID != "", s.Tx.ID == ""
