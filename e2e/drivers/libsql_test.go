@@ -5,9 +5,6 @@ import (
 	"database/sql"
 	"encoding/json"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"strings"
@@ -17,18 +14,9 @@ import (
 	"time"
 
 	"github.com/tursodatabase/libsql-client-go/libsql"
-)
 
-// roundRobin returns the URL of a proxy that sends each request to the next node.
-func roundRobin(t *testing.T, urls []string) string {
-	var requests atomic.Uint64
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		target, _ := url.Parse(urls[requests.Add(1)%uint64(len(urls))])
-		r.SetURL(target)
-	}})
-	t.Cleanup(proxy.Close)
-	return proxy.URL
-}
+	"github.com/kissvdb/kissvdb/e2e"
+)
 
 // libsqlDB wraps a database or a transaction. Its methods fail the test on an error.
 type libsqlDB struct {
@@ -69,7 +57,7 @@ func (db libsqlDB) want(query string, want int64) {
 
 func TestLibSQL(t *testing.T) {
 	c := startCluster(t, "--sqlite-enabled")
-	proxy := roundRobin(t, c.urls())
+	proxy := e2e.RoundRobin(t, c.urls())
 	t.Run("own tests", func(t *testing.T) { libsqlOwnTests(t, c.followerURL(), proxy) })
 	t.Run("values", func(t *testing.T) { libsqlValues(t, proxy) })
 	t.Run("batches", func(t *testing.T) { libsqlBatches(t, proxy) })
