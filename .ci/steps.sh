@@ -29,6 +29,14 @@ selected() {
   ! grep -q 'no tests to run' "$tools/test.log"
 }
 
+# thirdparty installs pinned programs from npm and PyPI, and runs their tests with the given flags.
+thirdparty() {
+  command -v npm >/dev/null || debian nodejs npm
+  debian python3-pip
+  bash e2e/thirdparty/install.sh "$tools/thirdparty"
+  selected ./e2e/thirdparty -count=1 -tools "$tools/thirdparty" "$@"
+}
+
 # race tests packages with the race detector. The SQL engine is left out: it is C translated to Go and
 # would be ten times slower, and each connection belongs to one goroutine at a time.
 race() { go test -vet=off -race -short -count=1 -gcflags='github.com/ncruces/...=-race=false' "$@"; }

@@ -92,6 +92,7 @@ var floorPlan = map[string][]string{
 	"e2e/requests/grammar": {"api/access"},
 	"e2e/simnet":           {},
 	"e2e/sqldriver":        {},
+	"e2e/thirdparty":       {},
 	"e2e/wan":              {},
 
 	"fsm": {
@@ -278,6 +279,7 @@ var testImports = map[string][]string{
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
+	"e2e/thirdparty": {"api/client/sqldriver", "e2e"},
 	"e2e/wan":        {"internal/ports"},
 	"fsm":            {"fsm/sqlite/syntax"},
 	"fsm/doc":        {"e2e/corpus", "internal/resources"},
