@@ -68,8 +68,8 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 // errExpired marks a row that has expired and is skipped.
 var errExpired = errors.New("expired")
 
-// isBookkeeping reports whether a key or a collection belongs to the embedding of documents. Such data holds only
-// together with the rest of its cluster, so it is not copied in parts.
+// isBookkeeping reports whether the nodes maintain a key or a collection, to embed documents or to remember the pragma
+// of a libSQL client. Such data holds only together with the rest of its cluster, so it is not copied in parts.
 func isBookkeeping(name string) bool { return access.IsBookkeeping(name) }
 
 // keys is the model of the key-value store.
