@@ -36,7 +36,7 @@ type schemaTable struct {
 	fullText fullText
 
 	positional bool // whether an INSERT may omit the column list
-	// withoutRowid is the same table without its first column, if addRowid has put the rowid there.
+	// withoutRowid is the same table without its first column, if addRowids has put the rowid there.
 	withoutRowid *schemaTable
 }
 
@@ -162,10 +162,8 @@ func sortSchema(objects []schemaObject) []schemaObject {
 func (c cluster) dump(
 	ctx context.Context, objects []schemaObject, split func(), only ...string,
 ) iter.Seq2[dumpStatement, error] {
-	for _, obj := range objects {
-		if err := addRowid(ctx, c, obj); err != nil {
-			return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
-		}
+	if err := addRowids(ctx, c, objects); err != nil {
+		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
 	}
 	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 		return inserts(func(yield func(tableRow, error) bool) {

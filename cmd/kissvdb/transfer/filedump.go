@@ -89,7 +89,8 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject, inPart
 		return nil
 	}
 	t.positional = true
-	rowid, err := hiddenRowid(ctx, f, obj)
+	rowids, err := readRowids(ctx, f, t.name)
+	rowid := rowids[t.name].hiddenName()
 	if err != nil || rowid == "" {
 		return err
 	}
@@ -203,7 +204,8 @@ func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 		if err != nil {
 			return true
 		}
-		rowid, err := rowidName(ctx, f, t.name)
+		rowids, err := readRowids(ctx, f, t.name)
+		rowid := rowids[t.name].name
 		if err != nil || rowid == "" {
 			return true
 		}

@@ -56,10 +56,8 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 	if err != nil {
 		return s, err
 	}
-	if aliased, err := hasRowidAlias(ctx, db, t.name); err != nil || aliased {
-		return s, err
-	}
-	s.rowid, err = rowidName(ctx, db, t.name)
+	rowids, err := readRowids(ctx, db, t.name)
+	s.rowid = rowids[t.name].hiddenName()
 	if s.rowid != "" {
 		s.columns = slices.Insert(s.columns, 0, s.rowid)
 		if s.key == nil {

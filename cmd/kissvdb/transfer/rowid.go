@@ -5,61 +5,80 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 )
 
-// withoutRowid returns an SQL condition that is true for a WITHOUT ROWID table, which SQLite stores as an index.
-// PRAGMA table_list would be too slow, because it examines the whole schema on every call.
-func withoutRowid(table string) string {
-	return "EXISTS (SELECT 1 FROM pragma_index_info(" + literal(quote(table)) + "))"
+// withoutRowid returns an SQL condition that is true for a WITHOUT ROWID table, which SQLite stores as an index. name is
+// an SQL expression. PRAGMA table_list would be too slow, because it examines the whole schema on every call.
+func withoutRowid(name string) string {
+	return "EXISTS (SELECT 1 FROM pragma_index_info(" + name + "))"
 }
 
-// rowidName returns a name under which SQL can access the rowid of a table. It returns "" if the table has no
-// rowid, or if its columns take all three names of the rowid.
-func rowidName(ctx context.Context, db database, table string) (string, error) {
-	name := literal(quote(table))
-	free, err := queryTexts(ctx, db, "SELECT column1 FROM (VALUES ('rowid'), ('_rowid_'), ('oid'))"+
-		" WHERE column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo("+name+"))"+
-		" AND NOT "+withoutRowid(table))
-	if err != nil || len(free) == 0 {
-		return "", err
+// A tableRowid tells how SQL can access the rowid of an ordinary table.
+type tableRowid struct {
+	name    string // empty if the table has no rowid, or if its columns take all three names of the rowid
+	aliased bool   // whether the table has an INTEGER PRIMARY KEY
+}
+
+// hiddenName returns the name of the rowid, or "" if the rowid is also a column.
+func (r tableRowid) hiddenName() string {
+	if r.aliased {
+		return ""
 	}
-	return free[0], nil
+	return r.name
 }
 
-// hasRowidAlias reports whether a table has an INTEGER PRIMARY KEY, which is the only kind of primary key that
-// needs no index.
-func hasRowidAlias(ctx context.Context, db database, table string) (bool, error) {
-	name := literal(quote(table))
-	aliases, err := queryTexts(ctx, db, "SELECT name FROM pragma_table_info("+name+") WHERE pk"+
-		" AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')")
-	return len(aliases) > 0, err
-}
-
-// hiddenRowid returns the name of the rowid of obj, or "" unless it is an ordinary table whose rowid is not a column.
-func hiddenRowid(ctx context.Context, db database, obj schemaObject) (string, error) {
-	if obj.table == nil || isVirtual(obj.sql) || obj.name == sequenceTable {
-		return "", nil
+// readRowids describes the rowid of each table. It needs only one query.
+func readRowids(ctx context.Context, db database, tables ...string) (map[string]tableRowid, error) {
+	rowids := map[string]tableRowid{}
+	if len(tables) == 0 {
+		return rowids, nil
 	}
-	if aliased, err := hasRowidAlias(ctx, db, obj.name); err != nil || aliased {
-		return "", err
+	var names []string
+	for _, table := range tables {
+		names = append(names, "("+literal(quote(table))+")")
 	}
-	return rowidName(ctx, db, obj.name)
+	free := "SELECT column1 FROM (VALUES ('rowid'), ('_rowid_'), ('oid'))" +
+		" WHERE column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(t.column1)) AND NOT " + withoutRowid("t.column1")
+	// An INTEGER PRIMARY KEY is the only kind of primary key that needs no index.
+	const alias = "SELECT 1 FROM pragma_table_info(t.column1) WHERE pk" +
+		" AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.column1) WHERE origin = 'pk')"
+	query := "SELECT t.column1, coalesce((" + free + "), ''), EXISTS (" + alias + ")" +
+		" FROM (VALUES " + strings.Join(names, ",") + ") t"
+	for r, err := range db.query(ctx, query) {
+		if err != nil {
+			return nil, err
+		}
+		rowids[unquote(r[0])] = tableRowid{name: unquote(r[1]), aliased: string(r[2]) == "1"}
+	}
+	return rowids, nil
 }
 
-// addRowid makes a hidden rowid the first column of obj. Full-text tables and R*Trees refer to rows by their rowids, so
-// a copy must keep them.
-func addRowid(ctx context.Context, db database, obj schemaObject) error {
-	rowid, err := hiddenRowid(ctx, db, obj)
-	if err != nil || rowid == "" || len(obj.table.columns) == maxColumns {
+// addRowids makes each hidden rowid the first column of its table. Full-text tables and R*Trees refer to rows by their
+// rowids, so a copy must keep them.
+func addRowids(ctx context.Context, db database, objects []schemaObject) error {
+	var tables []*schemaTable
+	var names []string
+	for _, obj := range objects {
+		if obj.table != nil && !isVirtual(obj.sql) && obj.name != sequenceTable && len(obj.table.columns) < maxColumns {
+			tables = append(tables, obj.table)
+			names = append(names, obj.name)
+		}
+	}
+	rowids, err := readRowids(ctx, db, names...)
+	if err != nil {
 		return err
 	}
-	t := obj.table
-	t.withoutRowid = &schemaTable{name: t.name, columns: t.columns}
-	t.columns = slices.Concat([]string{rowid}, t.columns)
+	for _, t := range tables {
+		if rowid := rowids[t.name].hiddenName(); rowid != "" {
+			t.withoutRowid = &schemaTable{name: t.name, columns: t.columns}
+			t.columns = slices.Concat([]string{rowid}, t.columns)
+		}
+	}
 	return nil
 }
 
-// omitImpliedRowids removes the column of addRowid from the rows that get the same rowid without it.
+// omitImpliedRowids removes the column of addRowids from the rows that get the same rowid without it.
 func omitImpliedRowids(rows iter.Seq2[tableRow, error]) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 		highest := map[*schemaTable]int64{}

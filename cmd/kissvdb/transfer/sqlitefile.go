@@ -97,7 +97,7 @@ func (f *sqliteFile) exec(sql string) (err error) {
 func (f *sqliteFile) tableScan(ctx context.Context, table string) (string, error) {
 	name := literal(quote(table))
 	primary, err := queryTexts(ctx, f, "SELECT name FROM pragma_index_list("+name+")"+
-		" WHERE origin = 'pk' AND "+withoutRowid(table))
+		" WHERE origin = 'pk' AND "+withoutRowid(name))
 	if err != nil || len(primary) == 0 {
 		return sqlite3.QuoteIdentifier(table) + " NOT INDEXED", err
 	}
