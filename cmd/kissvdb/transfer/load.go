@@ -288,7 +288,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		s.writesSchema = s.writesSchema || schemaInsert.MatchString(last)
 		r.err = f.exec(last)
 		switch {
-		case r.err == nil:
+		case r.err == nil, fillsVocabulary(last, r.err):
 		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && !im.isSmall():
 			failedCopy = failedCopy || syntax.HasToken(last, "FROM")
 			s.rejected = append(s.rejected, row{line: r.line, err: r.err})

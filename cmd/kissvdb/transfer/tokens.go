@@ -50,17 +50,12 @@ func (t tokens) find(i int, words ...string) int {
 	return i
 }
 
-// name returns token i without its quotes, or "" if a list or the text ends there.
+// name returns token i as a folded name, or "" if a list or the text ends there.
 func (t tokens) name(i int) string {
 	if i < 0 || i >= len(t.spans) || t.is(i, ",", ")") {
 		return ""
 	}
-	token := t.sql[t.spans[i][0]:t.spans[i][1]]
-	name := syntax.Unquoted(token)
-	if mark := token[:1]; name != token && mark != "[" {
-		return strings.ReplaceAll(name, mark+mark, mark)
-	}
-	return name
+	return syntax.TokenName(t.sql[t.spans[i][0]:t.spans[i][1]])
 }
 
 // withoutFinalComment removes comments from the end of a statement, where they could swallow a semicolon.

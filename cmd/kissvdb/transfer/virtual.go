@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A virtualTable is the parsed definition of a virtual table. It is the zero value for any other object.
@@ -29,14 +31,14 @@ func parseVirtual(sql string) (v virtualTable) {
 	if !isVirtual(sql) {
 		return v
 	}
-	t := tokenize(sql)
-	v.module = foldName(t.name(t.find(0, "using") + 1))
+	v.module = syntax.ParseChange(sql).Operand
 	if !v.isFullText() {
 		return v
 	}
 	v.options = map[string]string{}
+	t := tokenize(sql)
 	for i := t.find(0, "="); i < len(t.spans); i = t.find(i+1, "=") {
-		written := foldName(t.name(i - 1))
+		written := t.name(i - 1)
 		known := slices.IndexFunc(fullTextOptions, func(name string) bool { return strings.HasPrefix(name, written) })
 		if known >= 0 {
 			v.options[fullTextOptions[known]] = t.name(i + 1)
@@ -79,6 +81,14 @@ func (obj *schemaObject) shadowsAny(objects []schemaObject) bool {
 func (obj *schemaObject) hasRows() bool {
 	v := parseVirtual(obj.sql)
 	return obj.table != nil && !v.isOnlyIndex() && v.module != "fts5vocab"
+}
+
+var termInsert = regexp.MustCompile(`^INSERT INTO ("[^"]*")+\("term",`)
+
+// fillsVocabulary reports whether a statement has failed with err because it inserts into an fts5vocab table, as the
+// dumps of releases before 0.9 do. Nothing is lost, because that table derives its rows from a full-text table.
+func fillsVocabulary(sql string, err error) bool {
+	return strings.HasSuffix(err.Error(), " may not be modified") && termInsert.MatchString(sql)
 }
 
 // fullText describes what the copy of a full-text table needs besides its definition and its rows.

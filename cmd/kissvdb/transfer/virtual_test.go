@@ -200,3 +200,24 @@ func TestFinalComments(t *testing.T) {
 	copyThrough(t, from, "sql", to, "sql", formatSQL)
 	expectText(t, selectText(t, to, "SELECT * FROM v LEFT JOIN t INDEXED BY i"), `["--" null]`)
 }
+
+// TestDumpWithVocabularyRows imports a dump that release 0.8.0 has written.
+func TestDumpWithVocabularyRows(t *testing.T) {
+	t.Parallel()
+	const dump = `PRAGMA foreign_keys=OFF;
+BEGIN TRANSACTION;
+CREATE VIRTUAL TABLE f USING fts5(a);
+CREATE VIRTUAL TABLE v USING fts5vocab(f,row);
+INSERT INTO "f"("rowid","a") VALUES(1,'one one');
+INSERT INTO "v"("term","doc","cnt") VALUES('one',1,2);
+COMMIT;
+`
+	c := startSQL(t)
+	for _, im := range []Import{{}, {limits: inSteps}, {SkipExisting: true}} {
+		dropAll(t, c)
+		if _, report := importText(t, c, "sql", "a.sql", dump, im); report != "" {
+			t.Fatal(report)
+		}
+		expectText(t, selectText(t, c, "SELECT * FROM v"), `["one" 1 2]`)
+	}
+}
