@@ -85,6 +85,9 @@ func describe(c *offline.Contents) string {
 	for _, part := range partsOf(c) {
 		fmt.Fprintf(table, "\n%s\t%s%s", part.name, results.Count(part.count, part.noun), part.detail)
 	}
+	for _, name := range slices.Sorted(maps.Keys(c.Uncounted)) {
+		fmt.Fprintf(table, "\nsql/%s\tnot counted: %s", name, c.Uncounted[name])
+	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 	return text.String()
 }

@@ -30,6 +30,8 @@ type Contents struct {
 	Documents map[string]int `json:"documents"`
 	Vectors   []VectorCount  `json:"vectors"`
 	Tables    map[string]int `json:"tables"` // the number of rows in each table that can be scanned
+	// Uncounted has SQLite's error for each other table.
+	Uncounted map[string]string `json:"uncounted,omitempty"`
 	// Complete is false if the source has later changes that a gap in its log makes unreachable.
 	Complete bool `json:"complete"`
 }
@@ -84,11 +86,12 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 	if err != nil {
 		return err
 	}
+	c.Uncounted = map[string]string{}
 	for _, table := range tables {
 		rows, err := column(ctx, store, `SELECT count(*) FROM "`+strings.ReplaceAll(table, `"`, `""`)+`"`)
 		// Some intact virtual tables cannot be scanned, such as a full-text table without content and column sizes.
-		// Damage has other codes.
 		if refused, ok := errors.AsType[*fault.Error](err); ok && refused.SQLiteCode == "SQLITE_ERROR" {
+			c.Uncounted[table] = refused.Message
 			continue
 		}
 		if err != nil {
