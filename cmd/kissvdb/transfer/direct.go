@@ -39,19 +39,20 @@ func (im *importer) sendScript(ctx context.Context) error {
 	if err != nil || s.statements == 0 {
 		return err
 	}
+	unenforced := s.cascades.unenforced()
 	fits := s.size <= im.scriptLimits().transaction && !im.checkpoint.resumed
 	switch {
 	case im.isSmall():
 		return im.sendAtomically(ctx, s, im.sendRequest)
 	case s.unfinished:
 		return errUnfinished
-	case fits && (s.lastDeletion > 0 || s.unenforced > 0):
+	case fits && (s.lastDeletion > 0 || unenforced > 0):
 		return im.sendAtomically(ctx, s, im.sendTransaction)
-	case s.unenforced > 0:
+	case unenforced > 0:
 		return fmt.Errorf("line %d: the script can delete rows while foreign keys are off, but must be committed in parts, "+
 			"between which they are on: divide it into scripts of less than %d MiB, "+
 			"or pass --keep-orphans and run PRAGMA foreign_key_check afterwards",
-			s.unenforced, im.scriptLimits().transaction>>20)
+			unenforced, im.scriptLimits().transaction>>20)
 	}
 	im.checksAtOnce = s.onDelete && s.lastRefilled > 0
 	return im.copy(ctx, &scriptParts{session: s.open(im.src), lastDeletion: s.lastDeletion})

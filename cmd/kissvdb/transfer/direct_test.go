@@ -131,6 +131,43 @@ func TestRebuildsKeepRows(t *testing.T) {
 	}
 }
 
+// TestDumpsInParts checks that a dump for existing tables is committed in parts unless that would lose rows.
+func TestDumpsInParts(t *testing.T) {
+	t.Parallel()
+	const (
+		parent = "DROP TABLE IF EXISTS p; CREATE TABLE p (id INTEGER PRIMARY KEY, up); INSERT INTO p VALUES (3, NULL);"
+		child  = `DROP TABLE IF EXISTS cascades; CREATE TABLE cascades (id, up REFERENCES p ON DELETE CASCADE);
+			INSERT INTO cascades VALUES (3, 3);`
+		insert  = "INSERT INTO p VALUES (3, NULL);"
+		refused = "committed in parts"
+	)
+	c := startSQL(t)
+	for _, tt := range []struct{ name, setup, script, failure string }{
+		{"counters", "CREATE TABLE n (id INTEGER PRIMARY KEY AUTOINCREMENT);", insert + `DELETE FROM "sqlite_sequence";`, ""},
+		{"trigger", "CREATE TABLE f (a); CREATE TRIGGER g AFTER UPDATE ON p BEGIN DELETE FROM f; END;", insert, ""},
+		{"parent first", "", parent + child, ""},
+		{"drops first", "", "DROP TABLE cascades;" + parent + child, ""},
+		{"child first", insert, child + parent, refused},
+		{"child stays", "", parent, refused},
+		{"child is read", "", parent + "INSERT INTO a SELECT id + 2, NULL FROM cascades;" + child, refused},
+		{"child is renamed", "", parent + "ALTER TABLE cascades RENAME TO old;" + child, refused},
+		{"child has a trigger", "CREATE TRIGGER g AFTER DELETE ON cascades BEGIN DELETE FROM nulls; END;", parent + child, refused},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dropAll(t, c)
+			mustRun(t, c, populated+tt.setup)
+			want := populatedRows(t, cluster{c})
+			if tt.failure == "" {
+				want = keptBySQLite(t, populated+tt.setup, keysOff+tt.script)
+			}
+			if _, report := importText(t, c, "sql", "a.sql", keysOff+tt.script, Import{limits: noTransaction}); !mentions(report, tt.failure) {
+				t.Errorf("the report is %q, want %q", report, tt.failure)
+			}
+			expectKept(t, c, want)
+		})
+	}
+}
+
 // TestLongRebuild checks a script with more than a request between its pragma and its DROP TABLE.
 func TestLongRebuild(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -30,8 +31,9 @@ func effectsOf(sql string) (e effects) {
 		}
 		last = [3]string{last[1], last[2], foldName(token)}
 		switch before, word := last[1], last[2]; {
-		case before == "delete" && word == "from":
-			e.deletes = true
+		case last[0] == "delete" && before == "from":
+			// Dumps clear SQLite's own tables before they restore the counters and statistics.
+			e.deletes = e.deletes || !strings.HasPrefix(syntax.TokenName(word), "sqlite_")
 		case before == "delete" && word == "on":
 			deleteTrigger = true
 		case before == "delete" && (word == "cascade" || word == "set"):
@@ -60,10 +62,8 @@ type survey struct {
 	drops        bool // whether a table is dropped
 	lastDeletion int  // the position of the last statement that deletes rows
 	lastRefilled int  // the position of the last such statement that an INSERT follows
-	// unenforced is the line of the first statement that can remove rows while foreign keys are off, or 0.
-	unenforced int
-	// onDelete and onWrite are the effects of all objects in the cluster and in the script.
-	onDelete, onWrite bool
+	onDelete     bool // whether any object in the cluster or in the script has this effect
+	cascades     *cascades
 }
 
 // statementOverhead bounds the bytes that a statement takes in a transaction besides its text.
@@ -75,9 +75,11 @@ func (im *importer) survey(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &survey{}
+	s := &survey{cascades: newCascades()}
 	for _, obj := range objects {
-		s.addToSchema(effectsOf(obj.sql))
+		e := effectsOf(obj.sql)
+		s.onDelete = s.onDelete || e.onDelete
+		s.cascades.define(obj.sql, syntax.ParseChange(obj.sql), e)
 	}
 	for in := s.open(im.src); ctx.Err() == nil; {
 		r, err := in.next()
@@ -97,14 +99,10 @@ func (s *survey) open(src *source) *session {
 	return &session{script: newScriptReader(src), strict: s.onDelete && s.drops}
 }
 
-func (s *survey) addToSchema(e effects) {
-	s.onDelete = s.onDelete || e.onDelete
-	s.onWrite = s.onWrite || e.onWrite
-}
-
 func (s *survey) add(r row, keysOff bool) {
 	e := effectsOf(r.stmt.sql)
-	s.addToSchema(e)
+	s.cascades.follow(r, e, keysOff)
+	s.onDelete = s.onDelete || e.onDelete
 	s.statements++
 	s.size += len(r.stmt.sql) + statementOverhead
 	s.unfinished = s.unfinished || syntax.FirstWord(r.stmt.sql) == "ROLLBACK"
@@ -114,9 +112,6 @@ func (s *survey) add(r row, keysOff bool) {
 	}
 	if e.inserts {
 		s.lastRefilled = s.lastDeletion
-	}
-	if keysOff && s.unenforced == 0 && s.onDelete && (e.deletes || e.replaces || s.onWrite) {
-		s.unenforced = r.line
 	}
 }
 

@@ -24,7 +24,7 @@
 //	virtual.go, rowid.go, tokens.go    virtual tables; rowids; the tokens of a statement
 //	tablerows.go                       the query that reads the rows of all tables
 //	load.go, script.go, filedump.go    importing SQL scripts and SQLite files
-//	direct.go, survey.go               running a script in the cluster; how it can remove rows
+//	direct.go, survey.go, cascades.go  running a script in the cluster; how it can remove rows
 //	foreignsql.go                      recognizing the scripts of other database systems
 //	extensions.go                      schemas that need functions or collations of other programs
 //	model.go, vectors.go, sqltable.go  what a row means for each kind of data
