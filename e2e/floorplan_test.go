@@ -189,8 +189,8 @@ var floorPlan = map[string][]string{
 		"node/offline",
 	},
 	"node/offline": {
-		"fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/sqltx", "fsm/vector", "node/archive", "node/host",
-		"node/integrity", "replication", "replication/logpart", "replication/replay",
+		"fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/sqltx", "fsm/vector", "internal/fault", "node/archive",
+		"node/host", "node/integrity", "replication", "replication/logpart", "replication/replay",
 	},
 	"node/reserve": {
 		"fsm", "fsm/cache", "fsm/record", "fsm/vector", "internal/fault", "internal/space", "internal/task",
