@@ -268,6 +268,14 @@ var storeMutations = []mutation{
 		by:     test("fsm/sqlite", "TestLaneQuerySetsNoPragma"), says: "want a refusal",
 	},
 	{
+		name:   "cascading-rebuild",
+		breaks: "a rebuild in a deployment keeps the child rows",
+		file:   "cmd/kissvdb/deploy/restore.go",
+		old:    "return g.dropProtected(ctx, drop)",
+		new:    "return g.run(ctx, drop)",
+		by:     test("cmd/kissvdb/deploy", "TestRebuildKeepsRows"), says: "the deleted rows are",
+	},
+	{
 		name:   "forgotten-pragma",
 		breaks: "a rebuild over libSQL keeps the child rows while other connections turn foreign keys on",
 		file:   "api/hrana/reminder.go",

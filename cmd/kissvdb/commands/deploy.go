@@ -13,8 +13,8 @@ import (
 // Deploy makes the SQL database match a directory.
 type Deploy struct {
 	Dir        string        `arg:"" optional:"" help:"Directory that contains migrations/*.sql, statements/*.sql or both."`
-	Migrations string        `placeholder:"FOLDER" help:"Take the migrations from the folder of another tool, such as Drizzle, Prisma or goose, in numerical order."`
-	Baseline   string        `placeholder:"FILE" help:"Record the migrations up to FILE, which another tool has run, and run nothing."`
+	Migrations *string       `placeholder:"FOLDER" help:"Take the migrations from the folder of another tool, such as Drizzle, Prisma or goose, in numerical order."`
+	Baseline   *string       `placeholder:"FILE" help:"Record the migrations up to FILE, which another tool has run, and run nothing."`
 	Allow      []string      `placeholder:"FILE" sep:"none" help:"Deploy this migration or set although it looks like a mistake. Can be repeated."`
 	DryRun     bool          `help:"Run and check everything, and then roll it back."`
 	Timeout    time.Duration `default:"10m" help:"How long the deployment may take. Other SQL writes wait meanwhile."`
@@ -31,31 +31,51 @@ func (*Deploy) Help() string {
 
 // Run deploys the directory and prints the changes.
 func (c *Deploy) Run(ctx context.Context, s *Session) error {
-	if c.Dir == "" && c.Migrations == "" {
+	folder, err := optionalName("--migrations", c.Migrations)
+	if err != nil {
+		return err
+	}
+	baseline, err := optionalName("--baseline", c.Baseline)
+	if err != nil {
+		return err
+	}
+	if c.Dir == "" && folder == "" {
 		return &ArgumentError{`expected "<dir>"`, "name a directory, or another tool's folder with --migrations"}
 	}
 	if err := checkTimeout(c.Timeout); err != nil {
 		return err
 	}
-	dir, err := deploy.Read(c.Dir, c.Migrations)
+	dir, err := deploy.Read(c.Dir, folder)
 	if err != nil {
 		return err
 	}
 	warn := func(message string) { fmt.Fprintf(s.Stderr, "warning: %s\n", results.Printable(message)) }
 	migrations := "migrations/*.sql"
-	if c.Migrations != "" {
-		migrations = "the migrations in " + c.Migrations
+	if folder != "" {
+		migrations = "the migrations in " + folder
 	}
 	for _, path := range dir.Ignored {
 		warn(fmt.Sprintf("%s is ignored: only %s and statements/*.sql are deployed", path, migrations))
 	}
 	report, err := dir.Deploy(ctx, s.Client, deploy.Options{
-		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: c.Baseline, Allow: c.Allow, Warn: warn,
+		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: baseline, Allow: c.Allow, Warn: warn,
 	})
 	if err != nil {
 		return err
 	}
 	return s.Out.Note(report, "%s", describeDeployment(report))
+}
+
+// optionalName returns the value of an option, or "" if it is absent. An empty value, as from an unset variable of the
+// shell, is an error, because the command would do something else without the option.
+func optionalName(option string, value *string) (string, error) {
+	switch {
+	case value == nil:
+		return "", nil
+	case *value == "":
+		return "", &ArgumentError{option, "must not be empty"}
+	}
+	return *value, nil
 }
 
 // describeDeployment returns a line for each kind of change, and a last line with the outcome.
@@ -98,6 +118,8 @@ func deploymentOutcome(report *deploy.Report) string {
 	switch {
 	case report.DryRun && !report.Empty():
 		return "dry run: all checks have passed, and nothing has changed"
+	case report.Baseline != nil && report.Empty():
+		return "the history has this migration already, and nothing has changed"
 	case report.Baseline != nil:
 		return "the baseline is recorded; deploy without --baseline from here on"
 	case report.Empty():

@@ -32,7 +32,7 @@ func refuseMigrated(r *review, stored schema, pending []*migration) error {
 		isRebuild := s.table != nil && s.table.replaces != nil
 		if stored.has("table", name) && !isRebuild && !isBookkeeping(name) {
 			finding := s.at.errorf("the database has the table %s already, but no history of migrations", name)
-			return r.object(pending[0].file, finding, "name the last migration that has run with --baseline FILE")
+			return r.refuse(pending[0].file, finding, "name the last migration that has run with --baseline FILE")
 		}
 	}
 	return nil
@@ -49,7 +49,16 @@ func (a *agenda) adopt(ctx context.Context, tx *client.SQLTx, r *review, name st
 	n := slices.Index(a.pending, last) + 1
 	baseline := &Baseline{Recorded: fileNames(a.pending[:n]), Pending: fileNames(a.pending[n:])}
 	if n == 0 {
+		if newest := a.applied[len(a.applied)-1]; newest != last {
+			r.warn(fmt.Errorf("the history reaches %s already: to take a baseline back, delete its rows from kissvdb_migrations", newest.name))
+		}
 		return baseline, nil
+	}
+	for _, file := range a.pending[:n] {
+		text, _ := upText(file)
+		if err := reviewDownMarkers(r, file, text); err != nil {
+			return nil, err
+		}
 	}
 	actual, err := readOutline(ctx, tx)
 	if err != nil {
@@ -66,27 +75,32 @@ func (a *agenda) adopt(ctx context.Context, tx *client.SQLTx, r *review, name st
 	return baseline, nil
 }
 
+// neighbors is the number of files before and after a baseline whose results are compared with the database too.
+const neighbors = 5
+
 // compareBaseline objects unless actual is the schema after the file at the index last.
 func compareBaseline(ctx context.Context, r *review, actual outline, files []*source, last int) error {
 	file := files[last]
-	differences, err := replay(ctx, files, actual)
-	if len(differences) <= last {
-		return r.object(file, fmt.Errorf("the schema of the baseline cannot be computed: %w", err), "correct the file")
+	start := max(last-neighbors, 0)
+	nearby := files[start:min(last+neighbors+1, len(files))]
+	differences, err := replay(ctx, files[:start], nearby, actual)
+	if len(differences) <= last-start {
+		return r.refuse(file, fmt.Errorf("the schema of the baseline cannot be computed: %w", err), "correct the file")
 	}
 	var matching []string
 	for i, difference := range differences {
-		if difference == "" && i != last {
-			matching = append(matching, files[i].name)
+		if difference == "" && nearby[i] != file {
+			matching = append(matching, nearby[i].name)
 		}
 	}
 	others := strings.Join(matching, " or ")
-	if differences[last] != "" {
-		remedy := "change the database to match"
+	if difference := differences[last-start]; difference != "" {
+		remedy := "name the last migration that has run"
 		if others != "" {
 			remedy = "take " + others + " as the baseline"
 		}
-		finding := file.whole().errorf("the schema differs from the result of this migration (%s)", differences[last])
-		return r.object(file, finding, remedy)
+		finding := file.whole().errorf("the schema differs from the result of this migration (%s)", difference)
+		return r.refuse(file, finding, remedy)
 	}
 	if others != "" {
 		r.warn(file.whole().errorf("the schema is the same after %s: make sure that this is the last migration that has run", others))
@@ -94,9 +108,9 @@ func compareBaseline(ctx context.Context, r *review, actual outline, files []*so
 	return nil
 }
 
-// replay runs the files in a private database, as the tool that wrote them would, until a file fails. For each file that
-// has run, it returns how actual differs from the result.
-func replay(ctx context.Context, files []*source, actual outline) (differences []string, err error) {
+// replay runs the files in a private database, as the tool that wrote them would, until a file fails. For each of the
+// compared files that has run, it returns how actual differs from the result.
+func replay(ctx context.Context, earlier, compared []*source, actual outline) (differences []string, err error) {
 	defer func() {
 		if reason := recover(); reason != nil { // The engine panics if it runs out of memory.
 			err = fmt.Errorf("SQLite cannot run the migrations: %v", reason)
@@ -114,7 +128,12 @@ func replay(ctx context.Context, files []*source, actual outline) (differences [
 	if err := errors.Join(errDDL, errDML, fts5.Register(db), rtree.Register(db), db.Exec("PRAGMA foreign_keys=OFF")); err != nil {
 		return nil, err
 	}
-	for _, file := range files {
+	for _, file := range earlier {
+		if err := replayFile(db, file); err != nil {
+			return nil, err
+		}
+	}
+	for _, file := range compared {
 		if err := replayFile(db, file); err != nil {
 			return differences, err
 		}
@@ -135,9 +154,7 @@ func replayFile(db *sqlite3.Conn, file *source) error {
 		return err
 	}
 	for _, s := range statements {
-		class, _ := syntax.Classify(s.sql) // SQLite reports a syntax error itself.
-		isPragma := syntax.FirstWord(s.sql) == "PRAGMA"
-		if syntax.CountsRows(s.sql) || !isPragma && (class.Verb == syntax.VerbTune || class.Verb == syntax.VerbRead) {
+		if !slices.Contains([]string{"CREATE", "ALTER", "DROP", "PRAGMA", "SAVEPOINT", "RELEASE", "ROLLBACK"}, syntax.FirstWord(s.sql)) {
 			continue
 		}
 		if err := db.Exec(s.sql); err != nil {

@@ -14,26 +14,60 @@ type Deletion struct {
 	Rows  int64  `json:"rows"`
 }
 
-// findDeletions compares the database before and after the migrations, which must have run.
-func findDeletions(ctx context.Context, before, after querier, l *lineage, stored schema, ran []*migration) ([]Deletion, error) {
-	var deletions []Deletion
-	reached := reachedTables(stored, ran)
-	for _, t := range l.tables {
-		if t.stored == nil || !reached[syntax.FoldName(t.stored.Name)] || !t.stored.holdsRows() {
+// A tally finds the tables that lose rows. Only counts show what cascades and triggers delete, but new rows can hide
+// deleted rows in a count, so it also uses the numbers of rows that the statements report.
+type tally struct {
+	tx     querier
+	ran    []*migration
+	tables []*table // the tables that existed before, and that the migrations can change
+	// beforeUpserts has the count of a table before its first upsert, whose result does not tell new rows from old rows.
+	beforeUpserts map[*table]int64
+}
+
+// newTally must be called before g runs its migrations.
+func newTally(g *migrator, stored schema) *tally {
+	y := &tally{tx: g.tx, ran: g.pending, beforeUpserts: map[*table]int64{}}
+	reached := reachedTables(stored, g.pending)
+	for _, t := range g.lineage.tables {
+		if t.stored != nil && reached[syntax.FoldName(t.stored.Name)] && t.stored.holdsRows() {
+			y.tables = append(y.tables, t)
+		}
+	}
+	steps := slices.Collect(allSteps(g.pending))
+	for _, t := range y.tables {
+		i := slices.IndexFunc(steps, func(s *step) bool { return s.table == t && s.Overwrites })
+		if i <= 0 {
 			continue
 		}
-		had, err := countTable(ctx, before, t.stored.Name)
+		upsert := steps[i]
+		g.after(steps[i-1], func(ctx context.Context) (err error) {
+			if !upsert.restores {
+				y.beforeUpserts[t], err = countTable(ctx, y.tx, upsert.Target.Object)
+			}
+			return err
+		})
+	}
+	return y
+}
+
+// result compares the transaction with the committed database, once the migrations have run.
+func (y *tally) result(ctx context.Context, committed querier) ([]Deletion, error) {
+	var deletions []Deletion
+	for _, t := range y.tables {
+		had, err := countTable(ctx, committed, t.stored.Name)
 		if err != nil {
 			return nil, err
 		}
 		var has int64
 		if survivor := t.survivor(); survivor != nil && had > 0 {
-			if has, err = countTable(ctx, after, survivor.lastName().Object); err != nil {
+			if has, err = countTable(ctx, y.tx, survivor.lastName().Object); err != nil {
 				return nil, err
 			}
 		}
-		// Only the counts show what cascades and triggers delete, but new rows can hide deleted rows in a count.
-		inserted, deleted := directChanges(t, ran)
+		inserted, deleted := directChanges(t, y.ran)
+		if between, ok := y.beforeUpserts[t]; ok {
+			deleted = max(deleted, had-between)
+		}
 		if rows := min(had, max(deleted, had+inserted-has)); rows > 0 {
 			deletions = append(deletions, Deletion{t.stored.Name, rows})
 		}
@@ -60,7 +94,7 @@ func directChanges(t *table, ran []*migration) (inserted, deleted int64) {
 		case !slices.Contains(versions, s.table):
 		case s.Op == syntax.OpDelete:
 			deleted += s.affected
-		case s.Op == syntax.OpInsert && !s.Overwrites && !s.restores && !takesCommands && !s.readsRowsOf(t):
+		case s.Op == syntax.OpInsert && !s.Overwrites && !s.restores && !takesCommands && s.routeFrom(t) == nil:
 			inserted += s.affected
 		}
 	}

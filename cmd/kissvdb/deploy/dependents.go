@@ -17,11 +17,11 @@ type dependentCheck struct {
 	review  *review
 	lineage *lineage
 	before  schema
-	drops   []rebuildDrop
+	drops   []removal
 }
 
-// A rebuildDrop is the DROP TABLE of a rebuild, with the triggers that it removes.
-type rebuildDrop struct {
+// A removal is the step that drops or renames the old table of a rebuild, with the triggers of that table.
+type removal struct {
 	*step
 	triggers []object
 }
@@ -29,13 +29,13 @@ type rebuildDrop struct {
 // noteDrop must be called before a rebuild drops its old table.
 func (d *dependentCheck) noteDrop(ctx context.Context, s *step) error {
 	triggers, err := query[object](ctx, d.tx, selectSchema+" AND type = 'trigger' AND tbl_name = ? COLLATE NOCASE", s.Target.Object)
-	d.drops = append(d.drops, rebuildDrop{s, triggers})
+	d.drops = append(d.drops, removal{s, triggers})
 	return err
 }
 
 // check must be called after the last migration.
 func (d *dependentCheck) check(ctx context.Context, migrations []*migration) error {
-	if len(d.drops) == 0 {
+	if len(d.lineage.rebuilds) == 0 {
 		return nil
 	}
 	current, err := readSchema(ctx, d.tx)
@@ -45,17 +45,39 @@ func (d *dependentCheck) check(ctx context.Context, migrations []*migration) err
 	if err := d.checkReferences(current); err != nil {
 		return err
 	}
-	return d.checkTriggers(migrations)
+	return d.checkTriggers(slices.Concat(d.drops, d.setAside(current)), migrations)
 }
 
-func (d *dependentCheck) checkTriggers(migrations []*migration) error {
+// setAside returns the steps that have renamed the old table of a rebuild, if that table stays. It takes its triggers and
+// its children along, and setAside warns about the children.
+func (d *dependentCheck) setAside(current schema) (all []removal) {
+	for _, r := range d.lineage.rebuilds {
+		if r.old.dropped != nil || r.vacated.index <= d.lineage.applied {
+			continue
+		}
+		old := r.old.lastName().Object
+		renamed := removal{step: r.vacated}
+		for _, o := range current {
+			switch own := syntax.FoldName(o.Table) == old; {
+			case own && o.Type == "trigger":
+				renamed.triggers = append(renamed.triggers, o)
+			case !own && o.refersTo(old):
+				d.review.warn(r.vacated.at.errorf("the %s %s refers to %s, and not to the rebuilt table %s", o.Type, o.Name, old, r.name))
+			}
+		}
+		all = append(all, renamed)
+	}
+	return all
+}
+
+func (d *dependentCheck) checkTriggers(removals []removal, migrations []*migration) error {
 	lastMention := map[string]int{} // for each trigger, the index of the last step that creates or drops it
 	for s := range allSteps(migrations) {
 		if s.Type == "trigger" && s.Target.Schema != tempSchema {
 			lastMention[s.Target.Object] = s.index
 		}
 	}
-	for _, drop := range d.drops {
+	for _, drop := range removals {
 		for _, trigger := range drop.triggers {
 			if lastMention[syntax.FoldName(trigger.Name)] > drop.index || drop.table.survivor() == nil {
 				continue
@@ -65,8 +87,8 @@ func (d *dependentCheck) checkTriggers(migrations []*migration) error {
 				d.review.warn(finding)
 				continue
 			}
-			const remedy = "create it again after the rebuild, remove it with DROP TRIGGER"
-			if err := d.review.object(drop.in.file, finding, remedy); err != nil {
+			const remedy = "either create it again or add DROP TRIGGER IF EXISTS"
+			if err := d.review.refuse(drop.in.file, finding, remedy); err != nil {
 				return err
 			}
 		}
@@ -105,7 +127,7 @@ func (d *dependentCheck) refuseMissing(current schema, drop *step, name, remedy 
 		if o.refersTo(name) {
 			finding := drop.at.errorf("after the rebuild of %s, the %s %s refers to the missing table %s",
 				drop.table.rebuild.name, o.Type, o.Name, name)
-			return d.review.object(drop.in.file, finding, remedy)
+			return d.review.refuse(drop.in.file, finding, remedy)
 		}
 	}
 	return nil

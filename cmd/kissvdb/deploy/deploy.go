@@ -20,6 +20,7 @@
 //	migrate.go      running migrations
 //	drop.go         deciding whether a DROP TABLE may reach other tables
 //	restore.go      rebuilds whose file restores the child tables itself
+//	refill.go       the statements that may restore a child table
 //	counters.go     AUTOINCREMENT counters
 //	sets.go         replacing the stored sets
 //	sql.go          batches of statements, and their errors
@@ -40,6 +41,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -104,7 +106,7 @@ func (d *Directory) Deploy(ctx context.Context, c *client.Client, options Option
 		options:   options,
 		committed: c.Linearizable().WithStatementTimeout(options.Timeout),
 		review:    r,
-		trials:    trials{failed: map[int]bool{}, kept: map[position]*step{}},
+		trials:    trials{failed: map[int]bool{}, hints: map[position]string{}},
 	}
 	for { // Each DROP TABLE can fail its trial only once.
 		if report, err := p.attempt(ctx); !errors.Is(err, errStartOver) {
@@ -196,7 +198,13 @@ func (p *deployment) migrate(ctx context.Context, tx *client.SQLTx, a *agenda, p
 	if err != nil {
 		return nil, err
 	}
-	l := trace(a.parseApplied(), stored, pending)
+	var applied []*migration
+	if slices.ContainsFunc(pending, (*migration).mayContinueRebuild) {
+		for _, file := range a.applied {
+			applied = append(applied, skimMigration(file))
+		}
+	}
+	l := trace(applied, stored, pending)
 	if p.dir.foreign && len(a.applied) == 0 {
 		if err := refuseMigrated(p.review, stored, pending); err != nil {
 			return nil, err
@@ -210,14 +218,15 @@ func (p *deployment) migrate(ctx context.Context, tx *client.SQLTx, a *agenda, p
 		keys:       keyCheck{tx: tx, committed: p.committed},
 		counters:   counters{tx: tx, saved: map[*table]int64{}},
 		dependents: dependentCheck{tx: tx, review: p.review, lineage: l, before: stored},
-		fullText:   fullTextCheck{tx: tx, review: p.review},
+		fullText:   fullTextCheck{tx: tx, review: p.review, lineage: l},
 		trials:     &p.trials,
 		hooks:      map[*step][]hook{},
 	}
+	deleted := newTally(g, stored)
 	if err := g.migrate(ctx); err != nil {
 		return nil, err
 	}
-	return findDeletions(ctx, p.committed, tx, l, stored, pending)
+	return deleted.result(ctx, p.committed)
 }
 
 // timeoutError returns the error of a deployment that has taken too long, at the position of cause if it has one.

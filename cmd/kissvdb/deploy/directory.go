@@ -44,10 +44,10 @@ func Read(dir, folder string) (*Directory, error) {
 		if err := d.readFolder(); err != nil {
 			return nil, err
 		}
-		d.findIgnored(folder, "", "*/")
+		d.findIgnored(folder, "", "*/", "*/*/")
 	}
 	if dir != "" {
-		d.findIgnored(dir, "", "*/", migrationsDir+"/*/", statementsDir+"/*/")
+		d.findIgnored(dir, "", "*/", migrationsDir+"/*/", migrationsDir+"/*/*/", statementsDir+"/*/")
 	}
 	hasMigration := slices.ContainsFunc(d.migrations, func(file *source) bool { return !file.isUnnumbered() })
 	switch {
@@ -174,7 +174,7 @@ func findFile(files []*source, name string) (*source, error) {
 	for _, file := range files {
 		whole := absolute(file.path)
 		matches := func(form string) bool { return whole == absolute(form) || strings.HasSuffix(whole, "/"+form) }
-		if !slices.ContainsFunc([]string{name, name + extension, path.Join(name, nestedName)}, matches) {
+		if !slices.ContainsFunc([]string{name, name + extension, name + ".up" + extension, path.Join(name, nestedName)}, matches) {
 			continue
 		}
 		if found != nil {

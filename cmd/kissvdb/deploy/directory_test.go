@@ -65,7 +65,7 @@ func FuzzParse(f *testing.F) {
 			for _, table := range trace(nil, nil, []*migration{m}).tables {
 				table.survivor()
 			}
-			err = m.reviewDownMarkers(&review{})
+			err = reviewDownMarkers(&review{}, file, m.text)
 		}
 		if err != nil && !strings.HasPrefix(err.Error(), "a.sql:") {
 			t.Errorf("the error has no position: %v", err)

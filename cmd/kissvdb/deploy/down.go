@@ -100,6 +100,9 @@ var (
 	rollbackWords = regexp.MustCompile(`^((rollback|revert|downgrade)( (migration|sql|script|section))?|create above drop below)$`)
 )
 
+// remark matches the explanation in a comment such as "Down: drop the table", with the letter before it.
+var remark = regexp.MustCompile(`(?s)(\pL)(:| -) .*`)
+
 // markerWords returns the words of a comment in lower case, without punctuation and without a remark in parentheses.
 func markerWords(comment string) string {
 	comment, _, _ = strings.Cut(strings.ToLower(comment), "(")
@@ -108,26 +111,25 @@ func markerWords(comment string) string {
 }
 
 // reviewDownMarkers objects to destructive SQL after a comment that suggests a down migration.
-func (m *migration) reviewDownMarkers(r *review) error {
-	statements := statementSpans(m.text)
+func reviewDownMarkers(r *review, file *source, text string) error {
+	statements := statementSpans(text)
 	begins := func(offset int, comment string) bool {
 		preceding, between := statements.locate(offset)
-		if !between || !m.file.beginsLine(offset) {
+		if !between || !file.beginsLine(offset) {
 			return false
 		}
-		words := markerWords(comment)
-		label, _, _ := strings.Cut(comment, ":")
-		return downWords.MatchString(words) || preceding > 0 && (rollbackWords.MatchString(words) || markerWords(label) == "down")
+		label := markerWords(remark.ReplaceAllString(comment, "$1"))
+		return downWords.MatchString(markerWords(comment)) || preceding > 0 && (downWords.MatchString(label) || rollbackWords.MatchString(label))
 	}
 	ends := func(offset int, comment string) bool {
 		_, between := statements.locate(offset)
 		return between && upWords.MatchString(markerWords(comment))
 	}
-	for _, s := range findSections(m.text, begins, ends) {
-		finding := m.file.at(s.start).errorf("the comment seems to begin a down migration, but the SQL after it runs like any other")
-		if !isDestructive(m.text[s.start:s.end]) {
+	for _, s := range findSections(text, begins, ends) {
+		finding := file.at(s.start).errorf("the comment seems to begin a down migration, but the SQL after it runs like any other")
+		if !isDestructive(text[s.start:s.end]) {
 			r.warn(finding)
-		} else if err := r.object(m.file, finding, `write "-- migrate:down" to skip that SQL`); err != nil {
+		} else if err := r.refuse(file, finding, `write "-- migrate:down" to skip that SQL`); err != nil {
 			return err
 		}
 	}

@@ -56,7 +56,7 @@ func TestDownMarkers(t *testing.T) {
 	db := start(t)
 	for _, marker := range []string{
 		"-- Down", "-- Down Migration", "-- !Downs", "-- //@UNDO", "-- down.sql --", "/* ==== DOWN ==== */", "-- Rollback:",
-		"-- Down: remove the table", "---- create above / drop below ----",
+		"-- Down migration: remove it", "-- DOWN - remove it", "---- create above / drop below ----",
 	} {
 		db.refuse(files{first: notes + marker + "\n" + wipe}, "1.sql:4: the comment seems to begin a down migration")
 	}

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,16 +23,24 @@ type child struct {
 	direct   bool     // false if the drop reaches it through a cascade
 }
 
-// rowsAfter returns a query for the rows that have a parent, which is valid once s has run.
-func (c child) rowsAfter(s *step) string {
+// referringRows returns a query for the rows that have a parent, which is valid after the step with the given index.
+func (c child) referringRows(index int) string {
 	var conditions []string
 	for _, column := range c.columns {
 		conditions = append(conditions, sqlite3.QuoteIdentifier(column)+" NOT NULL")
 	}
-	return "SELECT * FROM " + quoteTable(c.name(s)) + " WHERE " + strings.Join(conditions, " AND ")
+	return "SELECT * FROM " + quoteTable(c.name(index)) + " WHERE " + strings.Join(conditions, " AND ")
 }
 
-func (c child) name(after *step) string { return c.table.nameAfter(after.index).Object }
+// rowsAtStake is like referringRows, for the rows whose number shows whether the action has run.
+func (c child) rowsAtStake(index int) string {
+	if c.cascades {
+		return "SELECT * FROM " + quoteTable(c.name(index))
+	}
+	return c.referringRows(index)
+}
+
+func (c child) name(index int) string { return c.table.nameAfter(index).Object }
 
 // selectActions lists the foreign keys that have an ON DELETE action. A name cannot contain the separator of the columns.
 const selectActions = `SELECT t.name AS "table", k."table" AS parent, k.on_delete AS "action",
@@ -39,21 +48,21 @@ const selectActions = `SELECT t.name AS "table", k."table" AS parent, k.on_delet
 FROM sqlite_schema t, pragma_foreign_key_list(t.name, 'main') k
 WHERE t.type = 'table' AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') GROUP BY t.name, k.id`
 
-// children returns the foreign keys whose actions drop would run.
-func (g *migrator) children(ctx context.Context, drop *step) ([]child, error) {
+// children returns the foreign keys whose actions a drop of parent would run. now is the index of the current step.
+func (g *migrator) children(ctx context.Context, parent *table, now int) ([]child, error) {
 	keys, err := query[struct{ Table, Parent, Action, Columns string }](ctx, g.tx, selectActions)
 	if err != nil {
 		return nil, err
 	}
 	var children []child
-	emptied := []string{drop.Target.Object}
+	emptied := []string{parent.nameAfter(now).Object}
 	for i := 0; i < len(emptied); i++ {
 		for _, key := range keys {
 			if syntax.FoldName(key.Parent) != emptied[i] {
 				continue
 			}
 			c := child{
-				table:    g.lineage.tableAfter(drop, key.Table),
+				table:    g.lineage.tableAfter(now, key.Table),
 				columns:  strings.Split(syntax.FoldName(key.Columns), "\x00"),
 				cascades: key.Action == "CASCADE",
 				direct:   i == 0,
@@ -61,7 +70,7 @@ func (g *migrator) children(ctx context.Context, drop *step) ([]child, error) {
 			if c.table == nil { // The key belongs to the dropped table itself.
 				continue
 			}
-			rows, err := count(ctx, g.tx, c.rowsAfter(drop)+" LIMIT 1")
+			rows, err := count(ctx, g.tx, c.referringRows(now)+" LIMIT 1")
 			if err != nil {
 				return nil, err
 			}
@@ -69,8 +78,8 @@ func (g *migrator) children(ctx context.Context, drop *step) ([]child, error) {
 				continue
 			}
 			children = append(children, c)
-			if c.cascades && !slices.Contains(emptied, c.name(drop)) {
-				emptied = append(emptied, c.name(drop))
+			if c.cascades && !slices.Contains(emptied, c.name(now)) {
+				emptied = append(emptied, c.name(now))
 			}
 		}
 	}
@@ -91,17 +100,26 @@ func (g *migrator) drop(ctx context.Context, s *step) error {
 			g.after(s, func(ctx context.Context) error { return g.counters.carry(ctx, r, s) })
 		}
 	}
-	if !g.enforced {
+	if !s.enforced {
 		return g.run(ctx, s)
 	}
-	children, err := g.children(ctx, s)
+	children, err := g.children(ctx, s.table, s.index)
 	if err != nil {
 		return s.at.wrap(err)
 	}
-	if r != nil {
-		return g.dropForRebuild(ctx, s, children)
+	if r == nil {
+		return g.dropForGood(ctx, s, children)
 	}
-	return g.dropForGood(ctx, s, children)
+	if len(r.new.fills) == 0 { // Only the new table shows whether another program has copied the rows.
+		copied, err := countTable(ctx, g.tx, r.new.nameAfter(s.index).Object)
+		if err != nil {
+			return s.at.wrap(err)
+		}
+		if copied == 0 {
+			return g.dropForGood(ctx, s, children)
+		}
+	}
+	return g.dropForRebuild(ctx, s, children)
 }
 
 func (g *migrator) dropProtected(ctx context.Context, s *step) error {
@@ -116,8 +134,11 @@ func (g *migrator) dropForGood(ctx context.Context, s *step, children []child) e
 	if detaches(s, children) {
 		return g.dropProtected(ctx, s)
 	}
-	if err := g.refuseUnfinishedRebuild(s, children); err != nil {
-		return err
+	if i := slices.IndexFunc(children, func(c child) bool { return c.table.survivor() != nil }); i >= 0 {
+		if err := g.refuseUnfinishedRebuild(s, children[i]); err != nil {
+			return err
+		}
+		return g.run(ctx, s)
 	}
 	err := g.run(ctx, s)
 	if isRefusal(err) && strings.Contains(err.Error(), "FOREIGN KEY constraint failed") {
@@ -147,32 +168,40 @@ func detaches(drop *step, children []child) bool {
 
 // isFollowedByCopyOf reports whether a later statement of the file writes data from t to another table.
 func (s *step) isFollowedByCopyOf(t *table) bool {
-	return slices.ContainsFunc(s.rest(), func(later *step) bool { return later.table != t && slices.Contains(later.reads, t) })
+	return slices.ContainsFunc(s.rest(), func(later *step) bool {
+		route := later.routeFrom(t)
+		return route != nil && (route[0].index > s.index || route[0].Type == "view")
+	})
 }
 
-// refuseUnfinishedRebuild objects to a drop that would change other tables, if the file has moved the rows into a new
-// table that never gets the name of the dropped table.
-func (g *migrator) refuseUnfinishedRebuild(drop *step, children []child) error {
-	survivor := slices.IndexFunc(children, func(c child) bool { return c.table.survivor() != nil })
-	isReset := slices.ContainsFunc(drop.rest(), func(s *step) bool {
-		return s.table != nil && s.Op != syntax.OpDrop && s.table.nameAfter(s.index) == drop.table.lastName()
-	})
-	if survivor < 0 || isReset {
+// These patterns match the names that people give to the copies of a table.
+var (
+	replacementName = regexp.MustCompile(`new|te?mp|\d$`)
+	archiveName     = regexp.MustCompile(`archiv|ba(ck|k)|hist|old|legacy`)
+)
+
+// refuseUnfinishedRebuild objects to a drop that would change a child, if the rows have moved into a table that seems
+// meant to take the place of the dropped table.
+func (g *migrator) refuseUnfinishedRebuild(drop *step, c child) error {
+	old := drop.Target.Object
+	if g.lineage.tableAfter(drop.in.end, old) != nil { // This is a reset.
 		return nil
 	}
-	for _, s := range drop.in.steps {
-		if s.Op != syntax.OpInsert || s.table == nil || !slices.Contains(s.reads, drop.table) {
+	for _, t := range g.lineage.tables {
+		name := t.lastName().Object
+		// A table without a key could not serve as a parent.
+		if t.created == nil || t.dropped != nil || t.replaces != nil || !syntax.HasToken(t.created.sql, "PRIMARY") {
 			continue
 		}
-		// A table without a key, such as an archive, could not serve as a parent.
-		created := s.table.created
-		if created == nil || s.table.replaces != nil || s.table.dropped != nil || !syntax.HasToken(created.sql, "PRIMARY") {
-			continue
+		label := strings.Replace(name, old, "", 1)
+		moves := func(fill *step) bool {
+			return slices.Contains(fill.reads, drop.table) && (fill.in == drop.in || replacementName.MatchString(label))
 		}
-		old, moved := drop.Target.Object, s.Target.Object
-		finding := drop.at.errorf("the rows of %s are copied to %s, but %s still depends on %s, and loses data with it",
-			old, moved, children[survivor].name(drop), old)
-		return g.review.object(drop.in.file, finding, fmt.Sprintf("rename %s to %s after the drop", moved, old))
+		if slices.ContainsFunc(t.fills, moves) && !archiveName.MatchString(label) {
+			finding := drop.at.errorf("the rows of %s are copied to %s, but %s still depends on %s, and loses data with it",
+				old, name, c.name(drop.index), old)
+			return g.review.refuse(drop.in.file, finding, fmt.Sprintf("rename %s to %s after the drop", name, old))
+		}
 	}
 	return nil
 }

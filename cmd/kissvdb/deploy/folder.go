@@ -78,7 +78,7 @@ func (s *source) isUnnumbered() bool {
 func (d *Directory) refusePrograms(r *review) error {
 	for _, file := range d.programs {
 		finding := file.whole().errorf("the migration is neither an SQL file nor a directory with %s, so it cannot run", nestedName)
-		if err := r.object(file, finding, "rewrite it in SQL"); err != nil {
+		if err := r.refuse(file, finding, "rewrite it in SQL"); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (m *migration) refuseSubstitution(r *review) error {
 	for offset, comment := range syntax.Comments(m.text) {
 		if m.file.foreign && substitution.MatchString(comment) {
 			finding := m.file.at(offset).errorf("a deployment does not substitute environment variables")
-			return r.object(m.file, finding, "write their values into the file")
+			return r.refuse(m.file, finding, "write their values into the file")
 		}
 	}
 	return nil

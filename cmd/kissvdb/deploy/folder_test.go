@@ -53,7 +53,7 @@ func TestBaseline(t *testing.T) {
 	db.run(notes + index + "CREATE TABLE goose_db_version (id)")
 	db.deployed = []files{{
 		"migrations/1/migration.sql": wipe + notes + "-- +goose Down\n" + wipe,
-		"migrations/2/migration.sql": index + "VACUUM; UPDATE notes SET body = own_function(body)",
+		"migrations/2/migration.sql": index + "COMMIT; VACUUM; BEGIN; UPDATE notes SET body = own_function(body)",
 		"migrations/3/migration.sql": "UPDATE notes SET id = id + 1",
 		"migrations/4/migration.sql": "ALTER TABLE notes ADD x",
 		app:                          "-- name: x\nSELECT x FROM notes",
@@ -74,6 +74,9 @@ func TestBaseline(t *testing.T) {
 	before := db.offset()
 	db.deploy(nil)
 	db.expectOffset(before)
+	db.options.Baseline = "1"
+	db.deploy(nil)
+	db.expectWarnings("the history reaches 2/migration.sql already")
 	db.options.Baseline = ""
 	db.deploy(nil)
 	db.expect("SELECT * FROM notes", `[2,"a\nb",null]`)
@@ -95,7 +98,7 @@ func TestBaselineComparison(t *testing.T) {
 		db.refuse(files{first: strings.Replace(schema, part, "", 1)}, "the schema differs")
 	}
 	respell := strings.NewReplacer("TABLE t (id", "table IF NOT EXISTS `T`( -- A comment.\n\"id\"", " UNIQUE,", ",",
-		"STORED)", "STORED, CONSTRAINT one UNIQUE (a))", "REFERENCES t", "REFERENCES [t] (id)")
+		"STORED)", "STORED, CONSTRAINT one UNIQUE (a))", "REFERENCES t", "REFERENCES [t] (id)", "'x'", `"x"`)
 	db.deploy(files{first: respell.Replace(schema)})
 	db.expectWarnings()
 }

@@ -15,15 +15,16 @@ import (
 // fullTextCheck finds the FTS5 tables with external content that a deployment breaks. SQLite does not adapt such a table
 // when its content table changes: it keeps reading the old columns, and its index keeps the old rowids.
 type fullTextCheck struct {
-	tx     *client.SQLTx
-	review *review
-	broken []probe // the probes that have passed before their migration, and failed after it
+	tx      *client.SQLTx
+	review  *review
+	lineage *lineage
+	broken  []probe // the probes that have passed before their migration, and failed after it
 }
 
 // A probe tests a full-text table on behalf of a migration.
 type probe struct {
 	m     *migration
-	table string
+	table *table
 	// whole is true if the probe compares the whole index with the content. Otherwise it only reads a row.
 	whole bool
 }
@@ -34,9 +35,9 @@ func (f *fullTextCheck) watch(ctx context.Context, m *migration, run func(contex
 	if err != nil {
 		return err
 	}
-	var passed []probe
+	passed := f.probesOfNewTables(m)
 	for _, p := range probes {
-		failure, err := p.run(ctx, f.tx)
+		failure, err := p.run(ctx, f.tx, m.end-len(m.steps))
 		if err != nil {
 			return err
 		}
@@ -48,7 +49,7 @@ func (f *fullTextCheck) watch(ctx context.Context, m *migration, run func(contex
 		return err
 	}
 	for _, p := range passed {
-		failure, err := p.run(ctx, f.tx)
+		failure, err := p.run(ctx, f.tx, m.end)
 		if err != nil {
 			return err
 		}
@@ -73,48 +74,68 @@ func (f *fullTextCheck) probesFor(ctx context.Context, m *migration) (probes []p
 		if content == "" {
 			continue
 		}
-		probes = append(probes, probe{m: m, table: o.Name})
+		t := f.lineage.tableAfter(m.end-len(m.steps), o.Name)
+		if t == nil {
+			continue
+		}
+		probes = append(probes, probe{m: m, table: t})
 		isView := current.has("view", content)
 		replaces := func(s *step) bool {
-			return (s.dropsTable() || s.Op == syntax.OpRename) && (isView || s.Target.Object == content)
+			name := s.Target.Object
+			return (s.dropsTable() || s.Op == syntax.OpRename) && (name == content || isView && current.hasViewOf(name))
 		}
 		if slices.ContainsFunc(m.steps, replaces) {
-			probes = append(probes, probe{m: m, table: o.Name, whole: true})
+			probes = append(probes, probe{m: m, table: t, whole: true})
 		}
 	}
 	return probes, nil
 }
 
+// probesOfNewTables returns probes for the tables that m creates before it changes their content tables.
+func (f *fullTextCheck) probesOfNewTables(m *migration) (probes []probe) {
+	for _, s := range m.steps {
+		content, _ := syntax.ExternalContent(s.sql)
+		changes := func(later *step) bool { return later.removesFromSchema() && later.Target.Object == content }
+		if content != "" && s.table != nil && !f.review.allows(m.file) && slices.ContainsFunc(s.rest(), changes) {
+			probes = append(probes, probe{m: m, table: s.table})
+		}
+	}
+	return probes
+}
+
 // check objects to the tables that are still broken after the last migration.
 func (f *fullTextCheck) check(ctx context.Context) error {
 	for _, p := range f.broken {
-		failure, err := p.run(ctx, f.tx)
+		failure, err := p.run(ctx, f.tx, f.lineage.steps)
 		if err != nil {
 			return err
 		}
 		if failure == "" {
 			continue
 		}
-		remedy := "run " + p.command("'rebuild', NULL")
+		name := p.table.lastName().Object
+		remedy := fmt.Sprintf("run INSERT INTO %s (%[1]s) VALUES ('rebuild')", sqlite3.QuoteIdentifier(name))
 		if !p.whole {
-			remedy = "drop it, create it for the changed table, " + remedy
+			remedy = "create it again for the changed table and " + remedy
 		}
-		finding := p.m.file.whole().errorf("the change breaks the full-text table %s (%s)", p.table, failure)
-		return f.review.object(p.m.file, finding, remedy)
+		finding := p.m.file.whole().errorf("the change breaks the full-text table %s (%s)", name, failure)
+		return f.review.refuse(p.m.file, finding, remedy)
 	}
 	return nil
 }
 
-// run returns what is wrong with the table. The result is empty if the table works, or has been dropped.
-func (p probe) run(ctx context.Context, tx *client.SQLTx) (failure string, err error) {
-	found, err := query[object](ctx, tx, selectSchema+" AND type = 'table' AND name = ?", p.table)
+// run returns what is wrong with the table after the step with the given index. The result is empty if the table works,
+// or has been dropped.
+func (p probe) run(ctx context.Context, tx *client.SQLTx, index int) (failure string, err error) {
+	name := p.table.nameAfter(index).Object
+	found, err := query[object](ctx, tx, selectSchema+" AND type = 'table' AND name = ? COLLATE NOCASE", name)
 	if err != nil || len(found) == 0 {
 		return "", err
 	}
 	if p.whole {
-		_, err = tx.Exec(ctx, p.command("'integrity-check', 1"))
+		_, err = tx.Exec(ctx, fmt.Sprintf("INSERT INTO main.%s (%[1]s, rank) VALUES ('integrity-check', 1)", sqlite3.QuoteIdentifier(name)))
 	} else {
-		_, err = tx.Query(ctx, "SELECT rowid FROM "+quoteTable(p.table)+" LIMIT 1")
+		_, err = tx.Query(ctx, "SELECT rowid FROM "+quoteTable(name)+" LIMIT 1")
 	}
 	switch refused, ok := errors.AsType[*client.Error](err); {
 	case err == nil:
@@ -124,10 +145,5 @@ func (p probe) run(ctx context.Context, tx *client.SQLTx) (failure string, err e
 	case ok && refused.SQLiteCode == "SQLITE_ERROR":
 		return refused.Message, nil
 	}
-	return "", p.m.file.whole().errorf("check the full-text table %s, which --allow %s omits: %w", p.table, p.m.file.name, err)
-}
-
-// command returns the statement that sends a command and its argument to the table.
-func (p probe) command(values string) string {
-	return fmt.Sprintf("INSERT INTO %s (%[1]s, rank) VALUES (%s)", sqlite3.QuoteIdentifier(p.table), values)
+	return "", p.m.file.whole().errorf("check the full-text table %s, which --allow %s omits: %w", name, p.m.file.name, err)
 }

@@ -106,7 +106,7 @@ func (a *agenda) parsePending(r *review) (pending []*migration, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := m.reviewDownMarkers(r); err != nil {
+		if err := reviewDownMarkers(r, file, m.text); err != nil {
 			return nil, err
 		}
 		if err := m.refuseSubstitution(r); err != nil {
@@ -118,16 +118,6 @@ func (a *agenda) parsePending(r *review) (pending []*migration, err error) {
 		pending = append(pending, m)
 	}
 	return pending, nil
-}
-
-func (a *agenda) parseApplied() (applied []*migration) {
-	for _, file := range a.applied {
-		// A file that a baseline has recorded may be one that a deployment could not run.
-		if m, err := parseMigration(file); err == nil {
-			applied = append(applied, m)
-		}
-	}
-	return applied
 }
 
 // addToHistory records that a migration has run.

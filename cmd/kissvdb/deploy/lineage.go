@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -18,6 +19,7 @@ type table struct {
 	created *step    // nil if no migration creates it
 	dropped *step    // nil if no migration drops it
 	fills   []*step  // the steps that give it rows of other tables
+	seeded  bool     // true if a migration inserts rows that come from no table
 	parents []string // the names to which its foreign keys refer
 	stored  *object  // its definition before the deployment, or nil if it did not exist then
 
@@ -77,21 +79,31 @@ func (t *table) survivor() *table {
 	return nil
 }
 
-// readsRowsOf reports whether s reads t, either directly or through earlier copies and views.
-func (s *step) readsRowsOf(t *table) bool {
+// routeFrom returns the steps through which rows of t reach s, by way of earlier copies and views. The route ends with
+// s, and is nil if there is none.
+func (s *step) routeFrom(t *table) []*step {
 	seen := map[*table]bool{}
-	for queue := slices.Clone(s.reads); len(queue) > 0 && !seen[t]; queue = queue[1:] {
-		if seen[queue[0]] {
-			continue
-		}
-		seen[queue[0]] = true
-		for _, fill := range queue[0].fills {
-			if fill.index < s.index {
-				queue = append(queue, fill.reads...)
+	for routes := [][]*step{{s}}; len(routes) > 0; routes = routes[1:] {
+		route := routes[0]
+		reader := route[0]
+		for _, source := range reader.reads {
+			if source == t {
+				return route
 			}
+			for _, fill := range source.fills {
+				if !seen[source] && fill.index < reader.index {
+					routes = append(routes, slices.Concat([]*step{fill}, route))
+				}
+			}
+			seen[source] = true
 		}
 	}
-	return seen[t]
+	return nil
+}
+
+// hasForeignRows reports whether the rows that t has during m can only have come from another program.
+func (t *table) hasForeignRows(m *migration) bool {
+	return t.created == nil || t.created.in != m && !t.seeded
 }
 
 // A lineage follows tables through the text of all migrations, in order to tell a rebuild from other uses of DROP TABLE.
@@ -99,6 +111,7 @@ func (s *step) readsRowsOf(t *table) bool {
 type lineage struct {
 	tables   []*table
 	rebuilds []*rebuild
+	applied  int // the index of the last step that has run before this deployment
 
 	steps   int                    // the number of steps so far
 	current map[syntax.Name]*table // the tables that exist after these steps
@@ -110,6 +123,7 @@ type lineage struct {
 func trace(applied []*migration, stored schema, pending []*migration) *lineage {
 	l := &lineage{current: map[syntax.Name]*table{}, vacant: map[syntax.Name]*step{}}
 	l.follow(applied)
+	l.applied = l.steps
 	l.reconcile(stored)
 	l.follow(pending)
 	candidates := l.rebuilds
@@ -134,6 +148,9 @@ func (l *lineage) follow(migrations []*migration) {
 	}
 }
 
+// selectsNothing matches the idioms with which a statement takes the columns of a table, but none of its rows.
+var selectsNothing = regexp.MustCompile(`(?i)\s(WHERE\s+(0|false|1\s*=\s*0|0\s*=\s*1)|LIMIT\s+0)$`)
+
 func (l *lineage) add(s *step) {
 	for _, name := range s.Sources {
 		if source := l.resolve(name); source != nil {
@@ -149,10 +166,12 @@ func (l *lineage) add(s *step) {
 	if t == nil {
 		return // The statement fails, or does nothing because of IF EXISTS or IF NOT EXISTS.
 	}
+	s.reads = slices.DeleteFunc(s.reads, func(source *table) bool { return source == t })
 	t.parents = append(t.parents, s.Parents...)
 	switch s.Op {
 	case syntax.OpCreate, syntax.OpInsert:
-		if slices.ContainsFunc(s.reads, func(source *table) bool { return source != t }) {
+		t.seeded = t.seeded || s.Op == syntax.OpInsert && len(s.reads) == 0
+		if len(s.reads) > 0 && (!selectsNothing.MatchString(s.sql) || syntax.HasToken(s.sql, "UNION")) {
 			t.fills = append(t.fills, s)
 		}
 	case syntax.OpRename:
@@ -246,7 +265,7 @@ func (l *lineage) confirm(r *rebuild) {
 // findCopy returns the step after which the new table has its rows, or nil if no rows are copied.
 func (r *rebuild) findCopy() (last *step) {
 	for _, fill := range r.new.fills {
-		if (last == nil || fill.in == last.in) && fill.readsRowsOf(r.old) {
+		if (last == nil || fill.in == last.in) && fill.routeFrom(r.old) != nil {
 			last = fill
 		}
 	}
@@ -259,18 +278,19 @@ func (r *rebuild) findCopy() (last *step) {
 		return r.named
 	}
 	for _, fill := range r.new.fills {
-		if fill.in == m {
+		hasCopies := func(source *table) bool { return source.hasForeignRows(m) || len(source.fills) > 0 }
+		if fill.in == m && slices.ContainsFunc(fill.reads, hasCopies) {
 			last = fill
 		}
 	}
 	return last
 }
 
-// tableAfter returns the table of the main schema that has the given name once s has run, or nil.
-func (l *lineage) tableAfter(s *step, name string) *table {
+// tableAfter returns the table of the main schema that has the given name after the step with the given index, or nil.
+func (l *lineage) tableAfter(index int, name string) *table {
 	want := inMain(name)
 	for _, t := range slices.Backward(l.tables) {
-		if t.existsAfter(s.index) && t.nameAfter(s.index) == want {
+		if t.existsAfter(index) && t.nameAfter(index) == want {
 			return t
 		}
 	}

@@ -3,12 +3,12 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A migrator runs the pending migrations of one transaction, and checks their results.
@@ -24,8 +24,7 @@ type migrator struct {
 	fullText   fullTextCheck
 	trials     *trials
 
-	hooks    map[*step][]hook
-	enforced bool // true while the pragmas of the running file leave foreign keys on
+	hooks map[*step][]hook
 	// unverified is true if foreign keys have been off since their last check.
 	unverified bool
 }
@@ -37,7 +36,15 @@ func (g *migrator) after(s *step, h hook) { g.hooks[s] = append(g.hooks[s], h) }
 
 // migrate runs all pending migrations.
 func (g *migrator) migrate(ctx context.Context) error {
+	readsBackup := slices.ContainsFunc(g.pending, func(m *migration) bool {
+		return m.has(func(s *step) bool { return s.table != nil && s.table.stored != nil && s.routeFrom(s.table) != nil })
+	})
 	for _, r := range g.lineage.rebuilds {
+		if readsBackup {
+			if err := g.expectKeptEarlier(ctx, r); err != nil {
+				return err
+			}
+		}
 		g.after(r.copied, func(ctx context.Context) error { return g.counters.carry(ctx, r, r.copied) })
 	}
 	var unchecked []string // the files that have run since the last check, any of which may have caused a violation
@@ -77,7 +84,7 @@ func (g *migrator) checkKeys(ctx context.Context, files []string) error {
 	// A reference to a missing table explains a violation better than the missing key does.
 	if current, err := readSchema(ctx, g.tx); err == nil {
 		if err := g.dependents.checkReferences(current); err != nil {
-			return err
+			return fmt.Errorf("%w, provided that no row loses its parent (%w)", err, violation)
 		}
 	}
 	return position{origin: "after " + strings.Join(files, ", ")}.wrap(violation)
@@ -85,7 +92,7 @@ func (g *migrator) checkKeys(ctx context.Context, files []string) error {
 
 // runFile runs a migration, and adds it to the history.
 func (g *migrator) runFile(ctx context.Context, m *migration) error {
-	g.enforced = true
+	g.unverified = g.unverified || m.has((*step).turnsKeysOff)
 	for rest := m.steps; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && !rest[n-1].runsAlone() && !rest[n].runsAlone() && g.hooks[rest[n-1]] == nil {
@@ -130,10 +137,6 @@ func (g *migrator) run(ctx context.Context, steps ...*step) error {
 		var script []statement
 		for _, s := range batch {
 			script = append(script, s.statement)
-			if s.Verb == syntax.VerbSetForeignKeys {
-				g.enforced = s.On
-				g.unverified = g.unverified || !s.On
-			}
 		}
 		results, err := runScript(ctx, g.tx, script, nil)
 		if err != nil {
@@ -146,11 +149,11 @@ func (g *migrator) run(ctx context.Context, steps ...*step) error {
 	return nil
 }
 
-// resetConnection drops all temporary objects and turns foreign keys on, so that the next file has the same effect
-// as in a deployment of its own.
+// resetConnection drops the temporary objects of a file and turns foreign keys on, so that the next file has the same
+// effect as in a deployment of its own.
 func resetConnection(ctx context.Context, tx *client.SQLTx) error {
 	temporary, err := query[struct{ Type, Name string }](ctx, tx,
-		"SELECT type, name FROM sqlite_temp_schema WHERE name NOT GLOB 'sqlite_*' ORDER BY rowid DESC")
+		"SELECT type, name FROM sqlite_temp_schema WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB ? ORDER BY rowid DESC", savedPrefix+"*")
 	if err != nil {
 		return err
 	}

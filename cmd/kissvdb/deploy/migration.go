@@ -24,16 +24,19 @@ type step struct {
 	syntax.Class
 	syntax.Change // zero if a later statement rolls the step back
 	in            *migration
+	enforced      bool // true if the pragmas of the file leave foreign keys on after the step
 
 	// These fields are set by trace.
 	index int      // the position among the steps of all migrations, counted from 1
 	table *table   // the table that the step changes, or nil
-	reads []*table // the tables that it reads
+	reads []*table // the other tables that it reads
 
 	// These fields are set while the migration runs.
 	affected int64 // the number of rows that the step has changed directly
 	restores bool  // true if it brings back rows that a DROP TABLE has deleted
 }
+
+func (s *step) turnsKeysOff() bool { return s.Verb == syntax.VerbSetForeignKeys && !s.On }
 
 func (s *step) defersKeys() bool { return s.Verb == syntax.VerbDeferForeignKeys && s.On }
 
@@ -65,6 +68,36 @@ func allSteps(migrations []*migration) iter.Seq[*step] {
 	}
 }
 
+// mayContinueRebuild reports whether the effect of m can depend on what earlier migrations have done.
+func (m *migration) mayContinueRebuild() bool {
+	return m.has(func(s *step) bool {
+		return s.dropsTable() || s.Op == syntax.OpRename || s.Op == syntax.OpInsert && len(s.Sources) > 0
+	})
+}
+
+func (m *migration) add(s statement, class syntax.Class) {
+	enforced := len(m.steps) == 0 || m.steps[len(m.steps)-1].enforced
+	if class.Verb == syntax.VerbSetForeignKeys {
+		enforced = class.On
+	}
+	m.steps = append(m.steps, &step{statement: s, Class: class, Change: syntax.ParseChange(s.sql), in: m, enforced: enforced})
+}
+
+// skimMigration parses a file that has run, only as far as trace needs it.
+func skimMigration(file *source) *migration {
+	m := &migration{file: file}
+	text, _ := upText(file)
+	for offset, sql := range syntax.Statements(text) {
+		var class syntax.Class
+		if !syntax.CountsRows(sql) {
+			class, _ = syntax.Classify(sql) // A statement that has run has no syntax error.
+		}
+		m.add(statement{sql, file.at(offset)}, class)
+	}
+	m.forgetRolledBack()
+	return m
+}
+
 func parseMigration(file *source) (*migration, error) {
 	m := &migration{file: file}
 	m.text, m.downSections = upText(file)
@@ -94,7 +127,7 @@ func parseMigration(file *source) (*migration, error) {
 		case class.Verb == syntax.VerbRollback:
 			return nil, s.at.errorf("ROLLBACK is not allowed, because it would undo the whole deployment: use a savepoint")
 		default:
-			m.steps = append(m.steps, &step{statement: s, Class: class, Change: syntax.ParseChange(s.sql), in: m})
+			m.add(s, class)
 		}
 	}
 	if begin != nil && !endsOuter {
@@ -111,14 +144,12 @@ func parseMigration(file *source) (*migration, error) {
 // dropUnusedDeferral removes PRAGMA defer_foreign_keys=ON if it covers only writes for which foreign keys are off, as
 // in Prisma's migrations. A transaction cannot end a deferral, so the pragma would affect the following files.
 func (m *migration) dropUnusedDeferral() {
-	enforced, deferred := true, false
+	deferred := false
 	for _, s := range m.steps {
 		switch {
-		case s.Verb == syntax.VerbSetForeignKeys:
-			enforced = s.On
 		case s.Verb == syntax.VerbDeferForeignKeys:
 			deferred = s.On
-		case s.Verb == syntax.VerbWrite && enforced && deferred:
+		case s.Verb == syntax.VerbWrite && s.enforced && deferred:
 			return
 		}
 	}

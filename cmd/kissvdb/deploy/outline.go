@@ -17,62 +17,80 @@ import (
 // view to a list of facts, such as its columns, constraints, indexes and triggers.
 type outline map[string][]string
 
-// selectFacts returns rows of a table's name, a fact, and SQL that belongs to the fact. For the fact "table", the SQL is
-// the definition of an ordinary table, which has the clauses that no pragma shows.
+// selectFacts returns the fields of a factRow.
 const selectFacts = `WITH
   objects AS (SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'),
   tables AS (SELECT name, sql FROM objects WHERE sql LIKE 'CREATE TABLE%')
-SELECT name AS "table", 'table' AS fact, sql FROM tables
-UNION ALL SELECT tbl_name, '', sql FROM objects WHERE sql NOT LIKE 'CREATE TABLE%'
-UNION ALL SELECT t.name, format('column %d, %s', c.cid + 1, c.name),
+SELECT name AS "table", name, 'table' AS fact, sql FROM tables
+UNION ALL SELECT tbl_name, name, '', sql FROM objects WHERE sql NOT LIKE 'CREATE TABLE%'
+UNION ALL SELECT t.name, c.name, format('column %d, %s', c.cid + 1, c.name),
     c.type || iif(c."notnull", ' not null', '') || ifnull(' default ' || c.dflt_value, '')
   FROM tables t, pragma_table_xinfo(t.name) c
-UNION ALL SELECT t.name, format('primary key (%s)', group_concat(c.name, ', ' ORDER BY c.pk)), ''
+UNION ALL SELECT t.name, '', format('primary key (%s)', group_concat(c.name, ', ' ORDER BY c.pk)), ''
   FROM tables t, pragma_table_xinfo(t.name) c WHERE c.pk GROUP BY t.name
-UNION ALL SELECT t.name, format('unique (%s)', group_concat(c.name, ', ' ORDER BY c.seqno)), ''
+UNION ALL SELECT t.name, '', format('unique (%s)', group_concat(c.name, ', ' ORDER BY c.seqno)), ''
   FROM tables t, pragma_index_list(t.name) i, pragma_index_info(i.name) c WHERE i.origin = 'u' GROUP BY i.name
-UNION ALL SELECT t.name, format('foreign key (%s) references %s (%s) on update %s on delete %s',
+UNION ALL SELECT t.name, '', format('foreign key (%s) references %s (%s) on update %s on delete %s',
     group_concat(k."from", ', ' ORDER BY k.seq), k."table",
     group_concat(ifnull(k."to", (SELECT name FROM pragma_table_info(k."table") WHERE pk = k.seq + 1)), ', ' ORDER BY k.seq),
     k.on_update, k.on_delete), ''
   FROM tables t, pragma_foreign_key_list(t.name) k GROUP BY t.name, k.id`
 
+// A factRow is a fact about a table.
+type factRow struct {
+	Table string
+	Name  string // the object or column that the fact defines, if any
+	Fact  string
+	SQL   string // the rest of the fact; for the fact "table", the definition with the clauses that no pragma shows
+}
+
 func readOutline(ctx context.Context, q querier) (outline, error) {
-	rows, err := query[struct{ Table, Fact, SQL string }](ctx, q, selectFacts)
-	o := outline{}
-	for _, row := range rows {
-		o.add(row.Table, row.Fact, row.SQL)
-	}
-	return o, err
+	rows, err := query[factRow](ctx, q, selectFacts)
+	return newOutline(rows), err
 }
 
 func localOutline(db *sqlite3.Conn) (outline, error) {
-	rows, _, err := db.Prepare(selectFacts)
+	stmt, _, err := db.Prepare(selectFacts)
 	if err != nil {
 		return nil, err
 	}
-	o := outline{}
-	for rows.Step() {
-		o.add(rows.ColumnText(0), rows.ColumnText(1), rows.ColumnText(2))
+	var rows []factRow
+	for stmt.Step() {
+		rows = append(rows, factRow{stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnText(2), stmt.ColumnText(3)})
 	}
-	return o, errors.Join(rows.Err(), rows.Close())
+	return newOutline(rows), errors.Join(stmt.Err(), stmt.Close())
 }
 
-// add adds a row of selectFacts.
-func (o outline) add(table, fact, sql string) {
-	table = syntax.FoldName(table)
-	var words []string
-	for token := range syntax.Tokens(sql) {
-		if token[0] != '\'' {
-			token = syntax.TokenName(token)
+func newOutline(rows []factRow) outline {
+	names := map[string]bool{}
+	for _, row := range rows {
+		if row.Name != "" && !isBookkeeping(syntax.FoldName(row.Table)) {
+			names[syntax.FoldName(row.Name)] = true
 		}
-		words = append(words, token)
 	}
-	if fact == "table" {
-		o[table] = append(o[table], tableClauses(words)...)
-		return
+	o := outline{}
+	for _, row := range rows {
+		table, words := syntax.FoldName(row.Table), plainWords(row.SQL, names)
+		if row.Fact == "table" {
+			o[table] = append(o[table], tableClauses(words)...)
+		} else {
+			o[table] = append(o[table], strings.TrimSpace(syntax.FoldName(row.Fact)+" "+strings.Join(words, " ")))
+		}
 	}
-	o[table] = append(o[table], strings.TrimSpace(syntax.FoldName(fact)+" "+strings.Join(words, " ")))
+	return o
+}
+
+// plainWords returns the tokens of sql in a uniform spelling. SQLite accepts single and double quotes for both names and
+// strings, and an import changes them, so a quoted token counts as a string unless it is among the given names.
+func plainWords(sql string, names map[string]bool) (words []string) {
+	for token := range syntax.Tokens(sql) {
+		word := syntax.TokenName(token)
+		if mark := token[:1]; !names[word] && (mark == "'" || mark == `"`) {
+			word = sqlite3.Quote(strings.ReplaceAll(syntax.Unquoted(token), mark+mark, mark))
+		}
+		words = append(words, word)
+	}
+	return words
 }
 
 // tableClauses returns the clauses of a CREATE TABLE statement that no pragma shows.

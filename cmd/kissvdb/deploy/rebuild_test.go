@@ -90,25 +90,32 @@ func TestDrops(t *testing.T) {
 	const reset = dropP + "CREATE TABLE p" + columnsOfP
 	const other = "CREATE TABLE q (id PRIMARY KEY); CREATE TABLE r (q REFERENCES q %s); INSERT INTO q VALUES (1); INSERT INTO r VALUES (1);"
 	for name, c := range map[string]struct{ script, rows, deleted string }{
-		"for good":        {dropP, "", "{P 2} {c 2}"},
-		"archived":        {"CREATE TABLE archive AS SELECT * FROM p;" + dropP, "", "{P 2} {c 2}"},
-		"reset":           {reset, "", "{P 2} {c 2}"},
-		"reset and seeds": {reset + "INSERT INTO p (boss) VALUES (NULL), (NULL); INSERT INTO c VALUES (1, 'y'), (2, 'z')", `[1,"y"] [2,"z"]`, "{P 2} {c 2}"},
-		"beside rebuild":  {fmt.Sprintf(other, "ON DELETE CASCADE") + nextDeployment + "DROP TABLE q;" + rebuildP, rowsOfC, "{q 1} {r 1}"},
-		"parent first":    {fmt.Sprintf(other, "") + nextDeployment + "DROP TABLE q; DROP TABLE r", rowsOfC, "{q 1} {r 1}"},
-		"detached":        {dropP + keysOff + rebuildC("p, x"), rowsOfC, "{P 2}"},
-		"column dropped":  {dropP + "ALTER TABLE c DROP COLUMN p", `["a"] ["b"]`, "{P 2}"},
-		"renamed first":   {renameFirst + "DROP TABLE old_p;" + rebuildC("p REFERENCES p, x"), rowsOfC, ""},
+		"for good":            {dropP, "", "{P 2} {c 2}"},
+		"archived":            {"CREATE TABLE archive AS SELECT * FROM p;" + dropP, "", "{P 2} {c 2}"},
+		"reset":               {reset, "", "{P 2} {c 2}"},
+		"reset and seeds":     {reset + "INSERT INTO p (boss) VALUES (NULL), (NULL); INSERT INTO c VALUES (1, 'y'), (2, 'z')", `[1,"y"] [2,"z"]`, "{P 2} {c 2}"},
+		"reset to defaults":   {"CREATE TABLE d (id); INSERT INTO d VALUES (1);" + nextFile + reset + "INSERT INTO p (id) SELECT id FROM d", "", "{P 2} {c 2}"},
+		"reset in two files":  {createNew + nextFile + dropP + renameNew, "", "{P 2} {c 2}"},
+		"reset by empty copy": {strings.Replace(rebuildP, "FROM p", "FROM p WHERE 0", 1), "", "{P 2} {c 2}"},
+		"archived with key":   {strings.ReplaceAll(createNew+copyP, "new_p", "p_archive") + dropP, "", "{P 2} {c 2}"},
+		"beside rebuild":      {fmt.Sprintf(other, "ON DELETE CASCADE") + nextDeployment + "DROP TABLE q;" + rebuildP, rowsOfC, "{q 1} {r 1}"},
+		"parent first":        {fmt.Sprintf(other, "") + nextDeployment + "DROP TABLE q; DROP TABLE r", rowsOfC, "{q 1} {r 1}"},
+		"detached":            {dropP + keysOff + rebuildC("p, x"), rowsOfC, "{P 2}"},
+		"column dropped":      {dropP + "ALTER TABLE c DROP COLUMN p", `["a"] ["b"]`, "{P 2}"},
+		"renamed first":       {renameFirst + "DROP TABLE old_p;" + rebuildC("p REFERENCES p, x"), rowsOfC, ""},
 
-		"restored":         {saveC + rebuildP + restoreC, rowsOfC, ""},
-		"restored later":   {saveC + nextDeployment + rebuildP + restoreC, rowsOfC, "{saved 2}"},
-		"restored changed": {saveC + rebuildP + "INSERT INTO c SELECT p, upper(x) FROM saved", `[1,"A"] [2,"B"]`, ""},
-		"seeded again":     {rebuildP + "INSERT INTO c VALUES (1, 'a'); INSERT INTO c VALUES (2, 'b')", rowsOfC, ""},
-		"other seeds":      {rebuildP + "INSERT INTO c SELECT id, 'z' FROM p", rowsOfC + ` [1,"z"] [2,"z"]`, ""},
-		"seeds and column": {rebuildP + "ALTER TABLE c ADD y; INSERT INTO c VALUES (1, 'z', 0); ALTER TABLE c DROP y", rowsOfC + ` [1,"z"]`, ""},
+		"restored":              {saveC + rebuildP + restoreC, rowsOfC, ""},
+		"restored in next file": {saveC + rebuildP + nextFile + restoreC, rowsOfC, ""},
+		"restored renamed":      {saveC + rebuildP + "ALTER TABLE c RENAME p TO q;" + restoreC, rowsOfC, ""},
+		"restored later":        {saveC + nextDeployment + rebuildP + restoreC, rowsOfC, "{saved 2}"},
+		"restored changed":      {saveC + rebuildP + "INSERT INTO c SELECT p, upper(x) FROM saved", `[1,"A"] [2,"B"]`, ""},
+		"seeded again":          {rebuildP + "INSERT INTO c VALUES (1, 'a'); INSERT INTO c VALUES (2, 'b')", rowsOfC, ""},
+		"other seeds":           {rebuildP + "INSERT INTO c SELECT id, 'z' FROM p", rowsOfC + ` [1,"z"] [2,"z"]`, ""},
+		"seeds and column":      {rebuildP + "ALTER TABLE c ADD y; INSERT INTO c VALUES (1, 'z', 0); ALTER TABLE c DROP y", rowsOfC + ` [1,"z"]`, ""},
 
 		"delete after rebuild": {rebuildP + "DELETE FROM p WHERE id = 1", `[2,"b"]`, "{P 1} {c 1}"},
 		"replace":              {"REPLACE INTO p VALUES (1, NULL)", `[2,"b"]`, "{c 1}"},
+		"replace both":         {"REPLACE INTO p VALUES (1, NULL); REPLACE INTO c VALUES (1, 'z')", `[2,"b"] [1,"z"]`, "{c 1}"},
 		"filtered copy":        {strings.Replace(rebuildC("p, x"), "FROM c", "FROM c WHERE p = 2", 1), `[2,"b"]`, "{c 1}"},
 		"rename":               {"ALTER TABLE p RENAME TO q; DELETE FROM q WHERE id = 1", `[2,"b"]`, "{P 1} {c 1}"},
 		"trigger":              {"CREATE TABLE t (x); CREATE TRIGGER t INSERT ON t BEGIN DELETE FROM c; END; INSERT INTO t VALUES (1)", "", "{c 2}"},
@@ -141,24 +148,29 @@ func TestRefusedRebuilds(t *testing.T) {
 		repair       string // a later file with which the script succeeds
 		evenAllowed  string // the error with --allow, if any
 	}{
-		"orphans":        {script: strings.Replace(rebuildP, "FROM p", "FROM p WHERE id = 1", 1), want: orphans, evenAllowed: orphans},
-		"renamed first":  {script: renameFirst + "DROP TABLE old_p", want: dangling, evenAllowed: orphans},
-		"dropped later":  {script: renameFirst + nextDeployment + "DROP TABLE old_p", want: dangling, evenAllowed: orphans},
-		"empty child":    {script: "DELETE FROM c;" + renameFirst + "DROP TABLE old_p", want: dangling, repair: rebuildC("p REFERENCES p, x")},
-		"view":           {script: "DROP TABLE c; CREATE VIEW v AS SELECT * FROM p;" + renameFirst + "DROP TABLE old_p", want: "the view v refers"},
-		"mistyped table": {script: keysOff + "DELETE FROM c;" + rebuildC("p REFERENCES pp, x"), want: "missing table pp"},
-		"never renamed":  {script: createNew + copyP + dropP, want: "rename new_p to p", repair: renameNew},
+		"orphans":          {script: strings.Replace(rebuildP, "FROM p", "FROM p WHERE id = 1", 1), want: orphans, evenAllowed: orphans},
+		"renamed first":    {script: renameFirst + "DROP TABLE old_p", want: dangling, evenAllowed: orphans},
+		"dropped later":    {script: renameFirst + nextDeployment + "DROP TABLE old_p", want: dangling, evenAllowed: orphans},
+		"empty child":      {script: "DELETE FROM c;" + renameFirst + "DROP TABLE old_p", want: dangling, repair: rebuildC("p REFERENCES p, x")},
+		"view":             {script: "DROP TABLE c; CREATE VIEW v AS SELECT * FROM p;" + renameFirst + "DROP TABLE old_p", want: "the view v refers"},
+		"mistyped table":   {script: keysOff + "DELETE FROM c;" + rebuildC("p REFERENCES pp, x"), want: "missing table pp"},
+		"renamed too late": {script: createNew + copyP + nextDeployment + dropP, want: "rename new_p to p", repair: renameNew},
+		"never renamed":    {script: createNew + copyP + dropP, want: "rename new_p to p", repair: renameNew},
 
 		"some children": {script: relatives + nextDeployment + saveC + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
+		"derived rows":  {script: saveC + rebuildP + "INSERT INTO c SELECT p, 'new' FROM saved", want: "c with 4 rows instead of 2"},
 		"some rows":     {script: saveC + rebuildP + "INSERT INTO c SELECT * FROM saved LIMIT 1", want: "c with 3 rows instead of 2"},
-		"conflict":      {script: saveK + "INSERT INTO k SELECT * FROM b", want: "line 3 has kept the rows", evenAllowed: "UNIQUE"},
+		"conflict":      {script: saveK + "INSERT INTO k SELECT * FROM b", want: "3.sql:3 has kept the rows", evenAllowed: "UNIQUE"},
 		"replaced":      {script: saveK + "REPLACE INTO k SELECT * FROM b", want: "g with 0 rows instead of 1"},
 
-		"trigger":          {script: trigger + rebuildP, want: "3.sql:3: the rebuild of p loses the trigger cap", repair: "DROP TRIGGER IF EXISTS cap"},
-		"trigger keys off": {script: trigger + keysOff + rebuildP, want: "trigger cap", repair: strings.TrimSuffix(trigger, nextDeployment)},
-		"searched column":  {script: search + "ALTER TABLE c RENAME x TO y", want: "full-text table f (no such column", repair: "DROP TABLE f"},
-		"searched table":   {script: search + "ALTER TABLE c RENAME TO d", want: "full-text table f (no such table", repair: "ALTER TABLE d RENAME TO c"},
-		"searched rowids":  {script: search + rebuildC("p, x"), want: "index does not match", repair: index},
+		"trigger":           {script: trigger + rebuildP, want: "3.sql:3: the rebuild of p loses the trigger cap", repair: "DROP TRIGGER IF EXISTS cap"},
+		"trigger keys off":  {script: trigger + keysOff + rebuildP, want: "trigger cap", repair: strings.TrimSuffix(trigger, nextDeployment)},
+		"searched column":   {script: search + "ALTER TABLE c RENAME x TO y", want: "full-text table f (no such column", repair: "DROP TABLE f"},
+		"trigger set aside": {script: trigger + renameFirst, want: "loses the trigger cap"},
+		"search is new":     {script: strings.TrimSuffix(search, nextDeployment) + "ALTER TABLE c DROP x", want: "full-text table f"},
+		"search is renamed": {script: search + "ALTER TABLE f RENAME TO g; ALTER TABLE c DROP x", want: "full-text table g"},
+		"searched table":    {script: search + "ALTER TABLE c RENAME TO d", want: "full-text table f (no such table", repair: "ALTER TABLE d RENAME TO c"},
+		"searched rowids":   {script: search + rebuildC("p, x"), want: "index does not match", repair: index},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := start(t)
@@ -180,6 +192,24 @@ func TestRefusedRebuilds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRestoreInLaterDeployment(t *testing.T) {
+	db := start(t)
+	db.refuse(db.prepare(saveC+rebuildP+nextDeployment+restoreC), "c with 4 rows instead of 2")
+}
+
+// TestAllowedRebuild checks that --allow leaves a rebuild protected, unless the file restores its children from backups.
+func TestAllowedRebuild(t *testing.T) {
+	db := start(t)
+	db.deploy(files{first: shop})
+	db.options.Allow = []string{second}
+	db.deploy(files{second: rebuildP + "INSERT INTO c SELECT max(id), 'z' FROM p"})
+	db.expect("SELECT * FROM c", rowsOfC+` [2,"z"]`)
+	db.options.Allow = []string{third}
+	db.deploy(files{third: saveC + rebuildP + "INSERT INTO c SELECT * FROM saved WHERE x != 'z'"})
+	db.expect("SELECT * FROM c", rowsOfC)
+	db.expectDeleted("{c 1}")
 }
 
 func TestTriggerOfSameDeployment(t *testing.T) {

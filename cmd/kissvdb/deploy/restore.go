@@ -7,13 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // Some migrations expect a rebuild to empty the child tables, and insert their rows again. Protecting such a drop would
 // duplicate the rows. If a file writes to all children after a drop, the drop therefore runs as written, on trial. If a
 // row does not come back, the deployment starts over, and protects that drop.
+
+// savedPrefix begins the names of the temporary tables that hold the rows of children during a trial.
+const savedPrefix = "kissvdb_saved_"
 
 // errStartOver asks for a new transaction after a failed trial.
 var errStartOver = errors.New("the migration does not restore the rows that its DROP TABLE deletes")
@@ -22,8 +26,9 @@ var errStartOver = errors.New("the migration does not restore the rows that its 
 type trials struct {
 	failed map[int]bool // the indexes of the drops that must be protected
 	open   []*step      // the drops on trial, once for each child that has not come back yet
-	// kept maps the steps that insert into a child table to the protected drop that has left the rows in that table.
-	kept map[position]*step
+	// hints explains a conflict in a step that inserts into a child whose rows a protected drop has kept.
+	hints map[position]string
+	saved int // the number of temporary tables so far
 }
 
 // fail ends the transaction because of the trial of drop.
@@ -43,38 +48,10 @@ func (t *trials) explain(err error) error {
 		return t.fail(t.open[len(t.open)-1])
 	}
 	located, ok := errors.AsType[*positionError](err)
-	if !ok || t.kept[located.at] == nil || !strings.Contains(err.Error(), "UNIQUE") {
+	if !ok || t.hints[located.at] == "" || !strings.Contains(err.Error(), "UNIQUE") {
 		return err
 	}
-	return fmt.Errorf("%w: the rebuild in line %d has kept the rows of this table, so do not insert them again",
-		err, t.kept[located.at].at.line)
-}
-
-// A refill is a child, together with the steps after the drop that may bring its rows back.
-type refill struct {
-	child
-	writes []*step
-	// fromBackup is the last of the writes that reads a copy of the child, and backup is the step that has made this copy.
-	fromBackup, backup *step
-}
-
-func findRefill(drop *step, c child) refill {
-	f := refill{child: c}
-	for _, s := range drop.rest() {
-		if s.table != c.table || s.Op != syntax.OpInsert && (c.cascades || s.Op != syntax.OpUpdate) {
-			continue
-		}
-		f.writes = append(f.writes, s)
-		for _, source := range s.reads {
-			i := slices.IndexFunc(source.fills, func(fill *step) bool {
-				return fill.index < drop.index && slices.Contains(fill.reads, c.table)
-			})
-			if i >= 0 && source != c.table && source.replaces == nil {
-				f.fromBackup, f.backup = s, source.fills[i]
-			}
-		}
-	}
-	return f
+	return fmt.Errorf("%w: %s", err, t.hints[located.at])
 }
 
 // dropForRebuild drops a table that a copy replaces.
@@ -82,94 +59,158 @@ func (g *migrator) dropForRebuild(ctx context.Context, drop *step, children []ch
 	var refills []refill
 	for _, c := range children {
 		if !c.table.isDroppedBy(drop.in) || drop.isFollowedByCopyOf(c.table) {
-			refills = append(refills, findRefill(drop, c))
+			refills = append(refills, findRefill(drop, c, g.pending))
 		}
 	}
-	deletes := slices.ContainsFunc(refills, func(f refill) bool { return f.cascades })
-	neglects := slices.ContainsFunc(refills, func(f refill) bool { return f.writes == nil })
-	if !deletes || neglects || g.trials.failed[drop.index] {
-		if err := g.expectKept(ctx, drop, refills); err != nil {
-			return err
-		}
-		return g.dropProtected(ctx, drop)
-	}
-	for _, f := range refills {
-		if err := g.expectRestored(ctx, drop, f); err != nil {
-			return err
-		}
-	}
-	return g.run(ctx, drop)
-}
-
-// expectRestored makes the trial of drop fail unless the rows of a child come back. Rows that the file has saved itself
-// are only counted, because it may give them other keys.
-func (g *migrator) expectRestored(ctx context.Context, drop *step, f refill) error {
-	g.trials.open = append(g.trials.open, drop)
-	before, err := count(ctx, g.tx, f.rowsAfter(drop))
+	restorations, err := g.planRestorations(ctx, drop, refills)
 	if err != nil {
 		return err
 	}
-	const tooFew = "SELECT 1 WHERE (SELECT count(*) FROM (%s)) < %d"
-	var last *step
-	var missing string // a query that has a result if rows are missing
-	if f.backup != nil && f.backup.in == drop.in {
-		last = f.fromBackup
-		missing = fmt.Sprintf(tooFew, f.rowsAfter(last), before)
-	} else {
-		saved := fmt.Sprintf("temp.kissvdb_saved_%d_%d", drop.index, len(g.trials.open))
-		if _, err := g.tx.Exec(ctx, "CREATE TABLE "+saved+" AS "+f.rowsAfter(drop)); err != nil {
+	backedUp := restorations != nil && !slices.ContainsFunc(restorations, func(r restoration) bool { return !r.backedUp })
+	switch {
+	case restorations == nil:
+	case !g.trials.failed[drop.index]:
+		for _, r := range restorations {
+			if err := g.expectRestored(ctx, drop, r); err != nil {
+				return err
+			}
+		}
+		return g.run(ctx, drop)
+	case backedUp && g.review.allows(drop.in.file): // The user confirms that the backups have all rows that should stay.
+		return g.run(ctx, drop)
+	default:
+		g.review.warn(drop.at.errorf("the rows that refer to %s stay, because the later statements would not restore them all",
+			drop.Target.Object))
+	}
+	if err := g.expectKept(ctx, drop, drop.index, refills, backedUp); err != nil {
+		return err
+	}
+	return g.dropProtected(ctx, drop)
+}
+
+// A restoration says what must come back to a child: as many rows, with the same values in the compared columns.
+type restoration struct {
+	refill
+	rows int64
+	// compared omits the columns that the deployment carries through a backup, because it may convert their values.
+	compared []string
+	backedUp bool // true if a backup carries all columns
+}
+
+// planRestorations returns nil unless drop would delete rows, and later steps could restore all children.
+func (g *migrator) planRestorations(ctx context.Context, drop *step, refills []refill) (all []restoration, err error) {
+	deletes := slices.ContainsFunc(refills, func(f refill) bool { return f.cascades })
+	neglects := slices.ContainsFunc(refills, func(f refill) bool { return f.writes == nil })
+	if !deletes || neglects {
+		return nil, nil
+	}
+	for _, f := range refills {
+		referring, err := count(ctx, g.tx, f.referringRows(drop.index))
+		if err != nil || !f.couldRestore(referring) {
+			return nil, err
+		}
+		r := restoration{refill: f, backedUp: f.route != nil}
+		if r.rows, err = count(ctx, g.tx, f.rowsAtStake(drop.index)); err != nil {
+			return nil, err
+		}
+		columns, err := query[struct{ Name string }](ctx, g.tx, "SELECT name FROM pragma_table_info(?, 'main')", f.name(drop.index))
+		if err != nil {
+			return nil, err
+		}
+		for _, column := range columns {
+			carried := f.carries(column.Name)
+			r.backedUp = r.backedUp && (carried || !f.cascades)
+			if !carried || f.route[0].index <= g.lineage.applied { // The backup of an earlier deployment may be stale.
+				r.compared = append(r.compared, sqlite3.QuoteIdentifier(column.Name))
+			}
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// expectRestored makes the trial of drop fail unless the rows of a child come back.
+func (g *migrator) expectRestored(ctx context.Context, drop *step, r restoration) error {
+	g.trials.open = append(g.trials.open, drop)
+	restored := r.rowsAtStake(r.last().index)
+	missing := fmt.Sprintf("SELECT 1 WHERE (SELECT count(*) FROM (%s)) < %d", restored, r.rows)
+	if r.compared != nil {
+		g.trials.saved++
+		saved := fmt.Sprintf("temp.%s%d", savedPrefix, g.trials.saved)
+		columns := strings.Join(r.compared, ", ")
+		save := fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, columns, r.rowsAtStake(drop.index))
+		if _, err := g.tx.Exec(ctx, save); err != nil {
 			return err
 		}
-		last = f.writes[len(f.writes)-1]
-		missing = fmt.Sprintf(tooFew+" OR EXISTS (SELECT * FROM %s EXCEPT %[1]s)", f.rowsAfter(last), before, saved)
+		missing += fmt.Sprintf(" OR EXISTS (SELECT * FROM %s EXCEPT SELECT %s FROM (%s))", saved, columns, restored)
 	}
-	for _, s := range f.writes {
+	for _, s := range r.writes {
 		s.restores = true
 	}
-	g.after(last, func(ctx context.Context) error {
+	g.after(r.last(), func(ctx context.Context) error {
 		found, err := count(ctx, g.tx, missing)
-		if err != nil {
-			return err
-		}
-		if found > 0 {
+		if found > 0 || isRefusal(err) { // The query is refused if a compared column is gone.
 			return g.trials.fail(drop)
 		}
 		i := slices.Index(g.trials.open, drop)
 		g.trials.open = slices.Delete(g.trials.open, i, i+1)
-		return nil
+		return err
 	})
 	return nil
 }
 
-// expectKept guards a protected drop against a file that restores only some of the children. Such a file can duplicate
-// their rows, or replace them and so empty the tables below.
-func (g *migrator) expectKept(ctx context.Context, drop *step, refills []refill) error {
+// expectKept guards a protected drop against steps that restore children nevertheless. They can duplicate the rows, or
+// replace them and so empty the tables below. now is the index of the current step, and allowable is true if --allow
+// would run the drop as written.
+func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills []refill, allowable bool) error {
+	kept := fmt.Sprintf("the rebuild in %s:%d has kept the rows", drop.in.file.name, drop.at.line)
+	hint := kept + " of this table: do not insert them again"
+	if allowable {
+		hint += ", or keep only the restored rows with --allow " + drop.in.file.name
+	}
 	var last *step
 	for _, f := range refills {
 		for _, s := range f.writes {
-			g.trials.kept[s.at] = drop
+			g.trials.hints[s.at] = hint
 		}
-		if f.cascades && f.fromBackup != nil && (last == nil || f.fromBackup.index > last.index) {
-			last = f.fromBackup
+		if f.cascades && f.route != nil && (last == nil || f.last().index > last.index) {
+			last = f.last()
 		}
 	}
 	for _, f := range refills {
 		if last == nil || !f.table.existsAfter(last.index) {
 			continue
 		}
-		before, err := count(ctx, g.tx, f.rowsAfter(drop))
+		before, err := count(ctx, g.tx, f.rowsAtStake(now))
 		if err != nil {
 			return err
 		}
 		g.after(last, func(ctx context.Context) error {
-			after, err := count(ctx, g.tx, f.rowsAfter(last))
-			if err != nil || after == before || after > before && f.fromBackup == nil {
+			after, err := count(ctx, g.tx, f.rowsAtStake(last.index))
+			if err != nil || after == before || after > before && f.route == nil {
 				return err
 			}
-			finding := last.at.errorf("the file restores rows that the rebuild in line %d has kept, which leaves %s with %s instead of %d",
-				drop.at.line, f.name(last), results.Count(after, "row"), before)
-			return g.review.object(drop.in.file, finding, "remove the statements that restore them")
+			finding := last.at.errorf("%s, so restoring them leaves %s with %s instead of %d",
+				kept, f.name(last.index), results.Count(after, "row"), before)
+			return g.review.refuse(drop.in.file, finding, "remove the statements that restore them")
 		})
 	}
 	return nil
+}
+
+// expectKeptEarlier is expectKept for a rebuild that an earlier deployment may have run.
+func (g *migrator) expectKeptEarlier(ctx context.Context, r *rebuild) error {
+	drop, now := r.old.dropped, g.lineage.applied
+	if drop == nil || drop.index > now || !drop.enforced || !r.new.existsAfter(now) {
+		return nil
+	}
+	children, err := g.children(ctx, r.new, now)
+	if err != nil {
+		return err
+	}
+	var refills []refill
+	for _, c := range children {
+		refills = append(refills, findRefill(drop, c, g.pending))
+	}
+	return g.expectKept(ctx, drop, now, refills, false)
 }

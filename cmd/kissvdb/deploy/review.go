@@ -35,8 +35,8 @@ func (r *review) warn(finding error) {
 	}
 }
 
-// object returns the error that refuses a file because of a finding. If the file is allowed, it only warns.
-func (r *review) object(file *source, finding error, remedy string) error {
+// refuse returns the error that refuses a file because of a finding. If the file is allowed, it only warns.
+func (r *review) refuse(file *source, finding error, remedy string) error {
 	if r.allows(file) {
 		r.warn(finding)
 		return nil

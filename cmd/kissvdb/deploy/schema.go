@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
@@ -28,4 +29,12 @@ func (s schema) has(kind, name string) bool {
 		}
 	}
 	return false
+}
+
+// hasViewOf reports whether a view reads the table with the given folded name.
+func (s schema) hasViewOf(table string) bool {
+	isTable := func(source syntax.Name) bool { return source.Object == table }
+	return slices.ContainsFunc(s, func(o object) bool {
+		return o.Type == "view" && slices.ContainsFunc(syntax.ParseChange(o.SQL).Sources, isTable)
+	})
 }

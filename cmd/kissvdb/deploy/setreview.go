@@ -12,6 +12,8 @@ import (
 var (
 	// headerShape matches a comment that consists of a keyword and a name, optionally with a suffix of sqlc such as :one.
 	headerShape = regexp.MustCompile(`^\W+([A-Za-z]{3,5})(\W+)([A-Za-z][\w-]*)(\s+:\w+)?\W*$`)
+	// firstLine matches a comment up to the end of its first line with a word.
+	firstLine = regexp.MustCompile(`^\W+.*`)
 	// colonless matches a header without its colon, which is suspect even if the previous statement lacks its semicolon.
 	colonless = regexp.MustCompile(`^--\s*name[\s=;]+\w+\s*$`)
 )
@@ -32,7 +34,7 @@ func findSuspects(file *source, start, end int) (suspects []suspect) {
 	sql := file.text[start:end]
 	statements := statementSpans(sql)
 	for offset, comment := range syntax.Comments(sql) {
-		match := headerShape.FindStringSubmatch(comment)
+		match := headerShape.FindStringSubmatch(firstLine.FindString(comment))
 		if match == nil || !resemblesName(strings.ToLower(match[1]), strings.Contains(match[2], ":")) {
 			continue
 		}
@@ -45,10 +47,13 @@ func findSuspects(file *source, start, end int) (suspects []suspect) {
 	return suspects
 }
 
-// resemblesName reports whether word is "name". Before a colon, one letter may be missing, added, replaced or moved.
+// resemblesName reports whether word is "name", perhaps with swapped letters. Before a colon, one letter may also be
+// missing, added or replaced.
 func resemblesName(word string, beforeColon bool) bool {
 	if !beforeColon || slices.Contains([]string{"game", "same"}, word) {
-		return word == "name"
+		letters := []byte(word)
+		slices.Sort(letters)
+		return word[0] == 'n' && string(letters) == "aemn"
 	}
 	forms := []string{"name", "ame", "nme", "nae", "nam"}
 	for i := range word {
@@ -64,7 +69,7 @@ func (t *text) review(r *review, isStored bool) error {
 	for _, s := range t.suspects {
 		if isStored {
 			r.warn(s.finding())
-		} else if err := r.object(s.file, s.finding(), "otherwise reword the comment"); err != nil {
+		} else if err := r.refuse(s.file, s.finding(), "otherwise reword the comment"); err != nil {
 			return err
 		}
 	}

@@ -9,8 +9,8 @@ func TestMistypedHeaders(t *testing.T) {
 		return files{app: "-- name: add\nINSERT INTO notes (body) VALUES (:body);" + comment + "\nDELETE FROM notes"}
 	}
 	for _, comment := range []string{
-		"\n-- Name clear", "\n-- nmae: clear", "\n-- @name clear", "\n/* name: clear */", " -- name: clear", "\n-- nam: clear :exec",
-		"\n-- names: clear", "\n-- name = clear",
+		"\n-- Name clear", "\n-- naem: clear", "\n-- @name clear", "\n/* name: clear */", " -- name: clear", "\n-- nam: clear :exec",
+		"\n-- names: clear", "\n-- name = clear", "\n-- naem clear", "\n/*\n @name clear\n @param a\n*/",
 	} {
 		db.refuse(joined(comment), `write "-- name: clear"`)
 	}
