@@ -43,7 +43,7 @@ type rebuildDemand int
 const (
 	keepsRows  rebuildDemand = iota
 	sameResult               // The schema and the rows are those of SQLite.
-	keepsAll                 // A statement is refused, and all rows remain.
+	keepsAll                 // A statement may be refused, and all rows remain.
 )
 
 var rebuildCases = []struct {
@@ -58,7 +58,7 @@ var rebuildCases = []struct {
 	{"late pragma", sameResult, copyP + fkOff + replaceP},
 	{"copy back", sameResult, fkOff + "CREATE TABLE t AS SELECT * FROM p; DROP TABLE p; CREATE TABLE p" + columnsOfP +
 		"INSERT INTO p SELECT * FROM t; DROP TABLE t"},
-	{"copy by values", sameResult, fkOff + "CREATE TABLE new_p" + columnsOfP + "INSERT INTO new_p VALUES ('p1', NULL), ('p2', 'p1'); " + replaceP},
+	{"copy by values", keepsAll, fkOff + "CREATE TABLE new_p" + columnsOfP + "INSERT INTO new_p VALUES ('p1', NULL), ('p2', 'p1'); " + replaceP},
 	{"no pragma", keepsRows, rebuildP + rebuildQ},
 	{"deferred", keepsRows, "BEGIN; PRAGMA defer_foreign_keys=ON; " + rebuildP + rebuildQ + "COMMIT"},
 	{"deferred early", keepsRows, "PRAGMA defer_foreign_keys=ON; BEGIN; " + rebuildP + rebuildQ + "COMMIT"},
@@ -75,6 +75,10 @@ var rebuildCases = []struct {
 	{"empty value", sameResult, "PRAGMA foreign_keys=''; " + rebuildP},
 	{"numbers", sameResult, "PRAGMA foreign_keys=4294967296; " + rebuildP + "PRAGMA foreign_keys=+0x01; DELETE FROM p WHERE v = 'p2'"},
 	{"drop for good", keepsAll, fkOff + "DROP TABLE p"},
+	{"drop after another table", keepsAll, fkOff + "CREATE TABLE t (v, ref); DROP TABLE p"},
+	{"drop after another rebuild", keepsAll, fkOff + rebuildQ + "DROP TABLE p"},
+	{"drop after its copy", keepsAll, fkOff + copyP + "DROP TABLE new_p; DROP TABLE p"},
+	{"twice", sameResult, fkOff + rebuildP + rebuildP},
 	{"refused copy", keepsAll, fkOff + "CREATE TABLE t (v, ref REFERENCES later); INSERT INTO t SELECT * FROM plain; " +
 		"DROP TABLE plain; ALTER TABLE t RENAME TO plain"},
 }
@@ -85,17 +89,28 @@ type rebuildWay func(t *testing.T, url string, statements []string)
 // checkRebuilds compares the rebuilds through a way with those in SQLite with foreign keys on. mayRefuse, if it is not
 // nil, tells for which scripts the way only has to keep the rows.
 func checkRebuilds(t *testing.T, send rebuildWay, mayRefuse func(script string) bool) {
-	url, stop, err := clienttest.Serve()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
+	url := rebuildNode(t)
 	for _, c := range rebuildCases {
 		if c.demand == sameResult && mayRefuse != nil && mayRefuse(c.script) {
 			c.demand = keepsRows
 		}
 		t.Run(c.name, func(t *testing.T) { checkRebuild(t, send, url, c.script, c.demand) })
 	}
+}
+
+// checkCleanup checks that a program can drop its staging table after a copy that also fails in SQLite.
+func checkCleanup(t *testing.T, send rebuildWay) {
+	checkRebuild(t, send, rebuildNode(t), fkOff+"CREATE TABLE staging AS SELECT * FROM q; CREATE TABLE t (v, ref NOT NULL); "+
+		"INSERT INTO t SELECT * FROM staging; DROP TABLE staging", sameResult)
+}
+
+func rebuildNode(t *testing.T) (url string) {
+	url, stop, err := clienttest.Serve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(stop)
+	return url
 }
 
 func checkRebuild(t *testing.T, send rebuildWay, url, script string, demand rebuildDemand) {
@@ -119,6 +134,9 @@ func checkRebuild(t *testing.T, send rebuildWay, url, script string, demand rebu
 	got, want := rowFacts(t, ours), rowFacts(t, twin)
 	if slices.ContainsFunc(want, func(fact string) bool { return !slices.Contains(got, fact) }) {
 		t.Fatalf("rows are lost: got %q, want %q", got, want)
+	}
+	if orphans := firstColumn(t, ours, `SELECT "table" FROM pragma_foreign_key_check`); orphans != nil {
+		t.Errorf("orphans are left in %q", orphans)
 	}
 	const schema = "SELECT sql FROM sqlite_schema WHERE sql NOT NULL ORDER BY name"
 	got, want = append(got, firstColumn(t, ours, schema)...), append(want, firstColumn(t, twin, schema)...)

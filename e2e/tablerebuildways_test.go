@@ -27,6 +27,7 @@ func TestTableRebuildsInGo(t *testing.T) {
 	driver := func(t *testing.T, url string, statements []string) {
 		execEach(t, openPool(t, "kissvdb", url+"?_fk=1"), statements)
 	}
+	t.Run("cleanup", func(t *testing.T) { checkCleanup(t, driver) })
 	for name, send := range map[string]rebuildWay{
 		"driver":        driver,
 		"driver script": atOnce(driver),
@@ -108,6 +109,7 @@ func TestTableRebuildsInPython(t *testing.T) {
 		}
 	}
 	execute := pythonWay(t, "execute")
+	t.Run("cleanup", func(t *testing.T) { checkCleanup(t, execute) })
 	ways := map[string]rebuildWay{"execute with keys on": withKeysOn(execute)}
 	if *allRebuilds {
 		script := atOnce(pythonWay(t, "executescript"))

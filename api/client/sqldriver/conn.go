@@ -177,6 +177,9 @@ func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 		}
 		for i := range n {
 			c.rebuilds.Note(&all[i].Statement, err == nil)
+			if c.keys.off && sqltext.IsKeyError(err) { // SQLite would have run the statement.
+				c.rebuilds.Hold(&all[i].Statement)
+			}
 		}
 		if err != nil {
 			return nil, err

@@ -131,5 +131,8 @@ func (s *Session) note(request []sqltext.Statement, ok bool) {
 			s.conn.keysOff = c.keysOff
 		}
 		s.rebuilds.Note(&statement, ok)
+		if !ok {
+			s.rebuilds.Hold(&statement)
+		}
 	}
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from typing import Dict, List, Set
+from typing import Dict, List, Optional, Set
 
 from ..errors import Error
 from .parse import Statement, all_tokens, unquote
@@ -23,57 +23,68 @@ class Rebuilds:
         self._creations = 0
         self._order: Dict[str, int] = {}  # the number of each table's CREATE TABLE
         self._copies: Dict[str, str] = {}  # the younger table that has received each table's rows
-        self._failed: Set[str] = set()  # the tables whose last such copy has failed
+        self._filled: Set[str] = set()  # the tables that have received an older table's rows
+        self._former_names: Dict[str, str] = {}  # of the renamed tables that are not such copies
+        self._held: Set[str] = set()  # the tables whose next drop is refused
         self._set_aside: Set[str] = set()  # the names that tables got while `legacy` was set
-        self._created = False  # A table has been created since foreign keys were turned off.
-        self._dropped = False  # A replaced table has been dropped since then.
+        self._dropped = False  # A replaced table has been dropped since the keys were turned off.
 
     def keys_turned_off(self) -> None:
-        self._created = self._dropped = False
+        self._dropped = False
 
-    def note(self, sql: str, ok: bool) -> None:
-        """Record a write that the connection has sent, and whether it has succeeded."""
+    def note(self, sql: str, error: Optional[str], keys_off: bool) -> None:
+        """Record a write that the connection has sent, and the message of its error."""
         sql = sql.upper()
         if "TABLE" not in sql and not (self._order and "FROM" in sql):
             return
+        ok = error is None
+        hold = keys_off and bool(_KEY_ERROR.search(error or ""))  # SQLite would have run it.
         words = all_tokens(sql)
         table = _name_after("TABLE", words)
         if words[0] == "CREATE" and "TABLE" in words[:3]:
             self._creations += 1
-            self._created |= ok
             self._order[table] = self._creations
-            self._note_copy(words, table, ok)
+            self._note_copy(words, table, ok, hold)
         elif ok and words[:2] == ["DROP", "TABLE"]:
             self._dropped |= self._is_replaced(table)
             self._forget(table)
         elif ok and words[0] == "ALTER" and words[-3:-1] == ["RENAME", "TO"]:
-            self._forget(table)
-            if self.legacy:
-                self._set_aside.add(unquote(words[-1]))
+            self._note_rename(table, unquote(words[-1]))
         else:
-            self._note_copy(words, _name_after("INTO", words), ok)
+            self._note_copy(words, _name_after("INTO", words), ok, hold)
 
-    def _note_copy(self, words: List[str], target: str, ok: bool) -> None:
+    def _note_rename(self, old: str, new: str) -> None:
+        if old not in self._filled:
+            self._former_names[new] = old
+        if self.legacy:
+            self._set_aside.add(new)
+        self._forget(old)
+
+    def _note_copy(self, words: List[str], target: str, ok: bool, hold: bool) -> None:
         for source in (_name_at(i + 1, words) for i, word in enumerate(words) if word == "FROM"):
             if self._order.get(source, 0) >= self._order.get(target, 0):
                 continue
             if ok:
                 self._copies[source] = target
-                self._failed.discard(source)
+                self._filled.add(target)
+                self._held.discard(source)
             else:
                 self._copies.pop(source, None)
-                self._failed.add(source)
+            if hold:
+                self._held.add(source)
 
     def _forget(self, table: str) -> None:
         self._order.pop(table, None)
         self._copies.pop(table, None)
-        self._failed.discard(table)
+        self._former_names.pop(table, None)
+        self._filled.discard(table)
+        self._held.discard(table)
         self._set_aside.discard(table)
 
     def check_drop(self, drop: Statement) -> None:
-        """Refuse, once for each failure, to drop a table whose rows could not be copied."""
-        if _table(drop) in self._failed:
-            self._failed.remove(_table(drop))
+        """Refuse, once for each failure, to drop a table whose copy a foreign key has prevented."""
+        if _table(drop) in self._held:
+            self._held.remove(_table(drop))
             raise sqlite3.OperationalError(
                 f"{drop.sql} was not run, because copying the table's rows has failed: "
                 "copy them first, or repeat the statement to discard them"
@@ -95,7 +106,11 @@ class Rebuilds:
         return self._copies.get(_table(statement), "").startswith(_ALEMBIC_PREFIX)
 
     def _is_replaced(self, table: str) -> bool:
-        return (table in self._copies or self._created) and table not in self._set_aside
+        """Report whether a copy can take the place of a table."""
+        copy = self._copies.get(table)
+        if copy == self._former_names.get(table) or table in self._set_aside:
+            return False  # The references have followed the rename, so they would miss the copy.
+        return copy in self._filled
 
 
 def _table(drop: Statement) -> str:

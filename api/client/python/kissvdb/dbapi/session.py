@@ -176,13 +176,15 @@ class Session:
     @contextmanager
     def _noting(self, writes: Iterable[str]) -> Iterator[None]:
         """Record the outcome of the writes that the block sends."""
-        ok = False
+        failure: Optional[str] = None
         try:
             yield
-            ok = True
+        except BaseException as error:
+            failure = str(error)
+            raise
         finally:
             for sql in writes:
-                self._rebuilds.note(sql, ok)
+                self._rebuilds.note(sql, failure, self._foreign_keys is False)
 
     def _write_step(self, statement: Statement, body: Body) -> Body:
         """Send a write that may be a step of a rebuild.
