@@ -56,12 +56,26 @@ func TestTableRebuildsInGo(t *testing.T) {
 // TestTableRebuildsOverHTTP sends each script as one request, which cannot roll back.
 func TestTableRebuildsOverHTTP(t *testing.T) {
 	t.Parallel()
-	checkRebuilds(t, atOnce(func(t *testing.T, url string, script []string) {
-		_, err := rebuildClient(t, url).Script(t.Context(), script[0], nil)
-		t.Log(err)
-	}), func(script string) bool {
+	checkRebuilds(t, sendScript, func(script string) bool {
 		return strings.Contains(script, "ROLLBACK") || strings.Contains(script, "SAVEPOINT")
 	})
+}
+
+func sendScript(t *testing.T, url string, statements []string) {
+	_, err := rebuildClient(t, url).Script(t.Context(), strings.Join(statements, " "), nil)
+	t.Log(err)
+}
+
+// TestTableRebuildsEndAtOn checks that a deletion cascades after a rebuild and an ON in the same transaction.
+func TestTableRebuildsEndAtOn(t *testing.T) {
+	t.Parallel()
+	for name, send := range map[string]rebuildWay{"HTTP": sendScript, "shell": typeIntoShell} {
+		url := rebuildNode(t)
+		send(t, url, []string{rebuildSchema + ";", fkOff, "BEGIN;", rebuildP, fkOn, "DELETE FROM p;", "COMMIT;"})
+		if rows := firstColumn(t, openPool(t, "kissvdb", url), "SELECT v FROM cascading"); rows != nil {
+			t.Errorf("%s: the deletion has left %q", name, rows)
+		}
+	}
 }
 
 func rebuildClient(t *testing.T, url string) *client.Client {
@@ -173,6 +187,14 @@ func TestTableRebuildsInConsole(t *testing.T) {
 			t.Log(statement, p.eval(fmt.Sprintf("(%s)(%q)", runInEditor, statement)))
 		}
 	}
+	t.Run("numbers in errors", func(t *testing.T) {
+		p := console{tab: browser.open(rebuildNode(t) + "/#/sql")}
+		p.wait(".sql .facts", "None yet")
+		for _, text := range []string{fkOff, "DROP TABLE IF EXISTS a; DELETE FROM b"} {
+			p.eval(fmt.Sprintf("(%s)(%q)", runInEditor, text))
+		}
+		p.wait(".result", "statement 2, DELETE")
+	})
 	lacksBegin := func(script string) bool { return !strings.Contains(script, "BEGIN") }
 	t.Run("statements", func(t *testing.T) { checkRebuilds(t, send, lacksBegin) })
 	t.Run("script", func(t *testing.T) {

@@ -59,19 +59,22 @@ export class Connection {
     if (all.some(({ tokens }) => this.#uncopied.delete(droppedTable(tokens)))) {
       throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
     }
-    const { script, off } = this.#plan(all, open);
+    const { script, numbers, off } = this.#plan(all, open);
     try {
       const result = await send(script.join('\n;')); // A statement may end with a comment.
       this.#off = off;
       return result;
-    } catch (error) {
+    } catch (/** @type {any} */ error) {
       for (const table of copied) this.#uncopied.add(table);
+      const number = numbers[error.operation];
+      if (number) error.message = error.message.replace(/^statement \d+/, `statement ${number}`);
       throw error;
     }
   }
 
   /**
-   * Returns statements in which foreign keys are never on where SQLite has them off, and whether they end up off.
+   * Returns a script whose drops keep the rows that SQLite keeps, the number that each of its statements has for the
+   * user, and whether foreign keys end up off.
    * OFF takes effect at once, because if the script fails, SQLite might have stopped before the next ON.
    * @param {{tokens: string[], sql: string}[]} all
    * @param {boolean} open
@@ -79,7 +82,8 @@ export class Connection {
   #plan(all, open) {
     let off = this.#off;
     const script = open ? [] : this.takePragmas();
-    for (const { tokens, sql } of all) {
+    const numbers = script.map(() => 1);
+    for (const [i, { tokens, sql }] of all.entries()) {
       const { verb } = control(tokens);
       const { name, on } = setting(tokens);
       if (verb === 'begin' || verb === 'commit') open = verb === 'begin';
@@ -88,10 +92,12 @@ export class Connection {
         off = !on;
         this.#off ||= off;
       }
-      if (name === 'foreign_keys' && on && off) script.push(KEYS_OFF);
-      else if (this.#legacy && !off && droppedTable(tokens)) script.push(KEYS_OFF, sql, 'PRAGMA foreign_keys=ON');
-      else script.push(sql);
+      const guarded = droppedTable(tokens) && (off || this.#legacy);
+      const sent = guarded ? [KEYS_OFF, sql] : [sql];
+      if (guarded && !off) sent.push('PRAGMA foreign_keys=ON');
+      script.push(...sent);
+      numbers.push(...sent.map(() => i + 1));
     }
-    return { script, off };
+    return { script, numbers, off };
   }
 }

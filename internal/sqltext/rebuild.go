@@ -119,11 +119,9 @@ func (r *Rebuilds) CheckDrops(request []Statement) error {
 	return nil
 }
 
-// DropsSetAside reports whether s drops a table to which other tables refer only because legacy_alter_table was
-// refused. Such a statement must run with foreign keys off.
-func (r *Rebuilds) DropsSetAside(s *Statement) bool {
-	return s.DropsTable() && r.table(s.tableAfter("TABLE")).setAside
-}
+// IsSetAside reports whether other tables refer to the named one only because legacy_alter_table was refused. Such a
+// table must be dropped with foreign keys off.
+func (r *Rebuilds) IsSetAside(name string) bool { return r.table(strings.ToUpper(name)).setAside }
 
 // Excuses reports whether a request that has failed with err, outside a transaction and with foreign keys off, is a
 // step of a rebuild that must be repeated without the check of foreign keys.

@@ -119,8 +119,8 @@ func (s *Session) params(argument string) ([]any, error) {
 // runSQL runs a statement or a script, and prints the results.
 func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	statements, err := splitScript(text)
-	if kept := s.conn.keepKeysOff(statements); !slices.Equal(kept, statements) {
-		statements, text = kept, strings.Join(kept, ";\n")
+	if guarded := s.guardDrops(statements); len(guarded) > len(statements) {
+		statements, text = guarded, strings.Join(guarded, ";\n")
 	}
 	switch {
 	case len(statements) == 1 && isControl(statements[0]):

@@ -2,8 +2,6 @@ package commands
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
@@ -20,6 +18,7 @@ const (
 // at each commit, so the command sends it again with each write or transaction.
 type connection struct {
 	keysOff    bool
+	overridden bool // Since OFF, a transaction has sent an ON, which the nodes obey and SQLite ignores.
 	deferred   bool // PRAGMA defer_foreign_keys waits for the next write or transaction.
 	begun      bool // BEGIN has opened a transaction.
 	savepoints sqltext.Savepoints
@@ -57,7 +56,9 @@ func (c connection) after(statement string) connection {
 		c.savepoints = c.savepoints.RollbackTo(class.Name)
 	case syntax.VerbSetForeignKeys:
 		if !c.inTransaction() {
-			c.keysOff = !class.On
+			c.keysOff, c.overridden = !class.On, false
+		} else if c.keysOff && class.On {
+			c.overridden = true
 		}
 	}
 	return c
@@ -65,19 +66,6 @@ func (c connection) after(statement string) connection {
 
 func setsForeignKeys(statement string) bool {
 	return hasVerb(statement, "PRAGMA") && classOf(statement).Verb == syntax.VerbSetForeignKeys
-}
-
-// keepKeysOff returns statements with OFF in place of each PRAGMA foreign_keys=ON that SQLite would ignore, because
-// its transaction began with foreign keys off.
-func (c connection) keepKeysOff(statements []string) []string {
-	kept := slices.Clone(statements)
-	for i, statement := range statements {
-		c = c.after(statement)
-		if c.keysOff && setsForeignKeys(statement) && classOf(statement).On {
-			kept[i] = foreignKeysOff
-		}
-	}
-	return kept
 }
 
 // runConnected is like runSQL, for a text that other texts may follow, as in the shell.
@@ -91,7 +79,7 @@ func (s *Session) runConnected(ctx context.Context, text string) (err error) {
 	case s.tx == nil && class.Verb == syntax.VerbDeferForeignKeys:
 		s.conn.deferred = class.On
 	default:
-		err = s.runSQL(ctx, s.guardDrops(text, request), nil)
+		err = s.runSQL(ctx, text, nil)
 	}
 	if s.tx == nil && s.conn.keysOff && s.rebuilds.Excuses(request, err) {
 		err = s.runSQL(ctx, foreignKeysUnchecked+";\n"+text, nil)
@@ -100,22 +88,22 @@ func (s *Session) runConnected(ctx context.Context, text string) (err error) {
 	return err
 }
 
-// guardDrops returns text, whose statements are in request, with foreign keys off for the drops that need that.
-func (s *Session) guardDrops(text string, request []sqltext.Statement) string {
-	var guarded []string
+// guardDrops returns statements with foreign keys off for the drops that would otherwise delete rows that SQLite keeps.
+func (s *Session) guardDrops(statements []string) (guarded []string) {
 	c := s.conn
-	for _, statement := range request {
-		c = c.after(statement.SQL)
-		if !c.keysOff && s.rebuilds.DropsSetAside(&statement) {
-			guarded = append(guarded, foreignKeysOff, statement.SQL, foreignKeysOn)
-		} else {
-			guarded = append(guarded, statement.SQL)
+	for _, statement := range statements {
+		c = c.after(statement)
+		table, drops := syntax.DroppedTable(statement)
+		switch {
+		case drops && c.overridden:
+			guarded = append(guarded, foreignKeysOff, statement)
+		case drops && !c.keysOff && s.rebuilds.IsSetAside(table):
+			guarded = append(guarded, foreignKeysOff, statement, foreignKeysOn)
+		default:
+			guarded = append(guarded, statement)
 		}
 	}
-	if len(guarded) == len(request) {
-		return text
-	}
-	return strings.Join(guarded, ";\n")
+	return guarded
 }
 
 // note records what a request means for later ones. A request that has failed can turn foreign keys off but not on,
@@ -129,6 +117,9 @@ func (s *Session) note(request []sqltext.Statement, ok bool) {
 		}
 		if ok || c.keysOff {
 			s.conn.keysOff = c.keysOff
+		}
+		if ok || c.overridden {
+			s.conn.overridden = c.overridden
 		}
 		s.rebuilds.Note(&statement, ok)
 		if !ok {

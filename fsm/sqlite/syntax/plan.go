@@ -31,6 +31,9 @@ func Plan(x *record.SQLExec, open bool) error {
 	}
 	// Most requests stay as they are, so the statements are copied only in a second pass, which cannot fail.
 	p = start
+	for range DroppedTables(x) {
+		p.drops++
+	}
 	x.Rewrite(true, func(s record.SQLStatement) record.SQLStatement {
 		_ = p.add(&s)
 		return s
@@ -45,6 +48,7 @@ type plan struct {
 	inTx    bool // between BEGIN and COMMIT
 	script  bool // the request must become a script
 	keysOff bool // the last PRAGMA foreign_keys outside BEGIN and COMMIT has turned them off
+	drops   int  // in the second pass, the number of DROP TABLE statements that are still to come
 }
 
 // ErrTxControl refuses a single statement that begins or ends a transaction or a savepoint.
@@ -93,6 +97,10 @@ func (p *plan) add(s *record.SQLStatement) *fault.Error {
 			return ErrTxControl
 		}
 		return errPartialRollback
+	case "DROP":
+		if _, ok := DroppedTable(nocopy.String(s.SQL)); ok {
+			p.drops--
+		}
 	case "PRAGMA":
 		return p.pragma(s)
 	}
@@ -130,7 +138,7 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 }
 
 // foreignKeys returns the action of PRAGMA foreign_keys. SQLite ignores the pragma between BEGIN and COMMIT. Here it
-// can turn foreign keys off there, but they are never on where SQLite has them off, since their actions delete rows.
+// takes effect there, unless a later DROP TABLE could then delete rows that SQLite keeps.
 func (p *plan) foreignKeys(on bool) record.SQLAction {
 	if !p.inTx {
 		p.keysOff = !on
@@ -138,7 +146,7 @@ func (p *plan) foreignKeys(on bool) record.SQLAction {
 	switch {
 	case !on:
 		return record.SQLForeignKeysOff
-	case p.keysOff:
+	case p.keysOff && p.drops > 0:
 		return record.SQLSkip
 	}
 	return record.SQLForeignKeysOn
