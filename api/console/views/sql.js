@@ -202,9 +202,10 @@ async function send(statement, connection, transaction) {
   } catch (/** @type {any} */ error) {
     if (error.code !== 'invalid_argument' && !/;\s*\S/.test(statement)) throw error;
   }
+  /** @type {{results?: Partial<Result>[], rows_affected: number}} */
   const { results = [], rows_affected } = await connection.run(statement, !!transaction, sql =>
     session.db.call('POST', '/v1/sql/exec', { body: { sql, script: true, transaction, ...FORMAT } }));
-  const result = results.filter((/** @type {any} */ result) => result.columns).at(-1);
+  const result = results.filter(result => result.columns).at(-1);
   return { columns: [], rows: [], ...result, changed: rows_affected };
 }
 
