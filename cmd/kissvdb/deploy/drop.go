@@ -135,7 +135,7 @@ func (g *migrator) dropForGood(ctx context.Context, s *step, children []child) e
 		return g.dropProtected(ctx, s)
 	}
 	if i := slices.IndexFunc(children, func(c child) bool { return c.table.survivor() != nil }); i >= 0 {
-		if err := g.refuseUnfinishedRebuild(s, children[i]); err != nil {
+		if err := g.refuseUnfinishedRebuild(ctx, s, children[i]); err != nil {
 			return err
 		}
 		return g.run(ctx, s)
@@ -174,18 +174,23 @@ func (s *step) isFollowedByCopyOf(t *table) bool {
 	})
 }
 
-// These patterns match the names that people give to the copies of a table.
-var (
-	replacementName = regexp.MustCompile(`new|te?mp|\d$`)
-	archiveName     = regexp.MustCompile(`archiv|ba(ck|k)|hist|old|legacy`)
-)
+// archiveName matches the names that people give to a copy that is not meant to replace its table.
+var archiveName = regexp.MustCompile(`archiv|backup|(^|_)(bak|history|legacy|old)(_|$)`)
 
 // refuseUnfinishedRebuild objects to a drop that would change a child, if the rows have moved into a table that seems
 // meant to take the place of the dropped table.
-func (g *migrator) refuseUnfinishedRebuild(drop *step, c child) error {
+func (g *migrator) refuseUnfinishedRebuild(ctx context.Context, drop *step, c child) error {
 	old := drop.Target.Object
 	if g.lineage.tableAfter(drop.in.end, old) != nil { // This is a reset.
 		return nil
+	}
+	columns, err := readColumns(ctx, g.tx, old)
+	if err != nil {
+		return err
+	}
+	moves := func(fill *step) bool {
+		omits := func(c column) bool { return !fill.selects(c.Name) }
+		return slices.Contains(fill.reads, drop.table) && (fill.in == drop.in || !slices.ContainsFunc(columns, omits))
 	}
 	for _, t := range g.lineage.tables {
 		name := t.lastName().Object
@@ -193,11 +198,7 @@ func (g *migrator) refuseUnfinishedRebuild(drop *step, c child) error {
 		if t.created == nil || t.dropped != nil || t.replaces != nil || !syntax.HasToken(t.created.sql, "PRIMARY") {
 			continue
 		}
-		label := strings.Replace(name, old, "", 1)
-		moves := func(fill *step) bool {
-			return slices.Contains(fill.reads, drop.table) && (fill.in == drop.in || replacementName.MatchString(label))
-		}
-		if slices.ContainsFunc(t.fills, moves) && !archiveName.MatchString(label) {
+		if slices.ContainsFunc(t.fills, moves) && !archiveName.MatchString(name) {
 			finding := drop.at.errorf("the rows of %s are copied to %s, but %s still depends on %s, and loses data with it",
 				old, name, c.name(drop.index), old)
 			return g.review.refuse(drop.in.file, finding, fmt.Sprintf("rename %s to %s after the drop", name, old))

@@ -142,7 +142,7 @@ func throughGroup(words []string) string {
 }
 
 // bookkeeping matches the names of the tables in which this command and other tools keep their state.
-var bookkeeping = regexp.MustCompile(`^(kissvdb_statements|goose_db_version|alembic_version|flyway_schema_history|` +
+var bookkeeping = regexp.MustCompile(`^(kissvdb_statements|goose_db_version|alembic_version|\w+_schema_history|` +
 	`atlas_schema_revisions|schema_?version|_cf_\w+|_litestream_\w+|(\w*_)?migrations?(_lock)?)$`)
 
 func isBookkeeping(table string) bool { return bookkeeping.MatchString(table) }

@@ -154,7 +154,7 @@ func TestRefusedRebuilds(t *testing.T) {
 		"empty child":      {script: "DELETE FROM c;" + renameFirst + "DROP TABLE old_p", want: dangling, repair: rebuildC("p REFERENCES p, x")},
 		"view":             {script: "DROP TABLE c; CREATE VIEW v AS SELECT * FROM p;" + renameFirst + "DROP TABLE old_p", want: "the view v refers"},
 		"mistyped table":   {script: keysOff + "DELETE FROM c;" + rebuildC("p REFERENCES pp, x"), want: "missing table pp"},
-		"renamed too late": {script: createNew + copyP + nextDeployment + dropP, want: "rename new_p to p", repair: renameNew},
+		"renamed too late": {script: strings.ReplaceAll(createNew+copyP, "new_p", "q") + nextDeployment + dropP, want: "rename q to p"},
 		"never renamed":    {script: createNew + copyP + dropP, want: "rename new_p to p", repair: renameNew},
 
 		"some children": {script: relatives + nextDeployment + saveC + rebuildP + restoreC, want: "c with 4 rows instead of 2"},

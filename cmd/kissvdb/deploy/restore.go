@@ -113,7 +113,7 @@ func (g *migrator) planRestorations(ctx context.Context, drop *step, refills []r
 		if r.rows, err = count(ctx, g.tx, f.rowsAtStake(drop.index)); err != nil {
 			return nil, err
 		}
-		columns, err := query[struct{ Name string }](ctx, g.tx, "SELECT name FROM pragma_table_info(?, 'main')", f.name(drop.index))
+		columns, err := readColumns(ctx, g.tx, f.name(drop.index))
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,7 @@ type review struct {
 func newReview(d *Directory, options Options) (*review, error) {
 	r := &review{onWarn: options.Warn, warned: map[string]bool{}}
 	for _, name := range options.Allow {
-		file, err := findFile(slices.Concat(d.migrations, d.setFiles, d.programs), name)
+		file, err := findFile(slices.Concat(d.migrations, d.downFiles, d.programs, d.setFiles), name)
 		if err != nil {
 			return nil, fmt.Errorf("--allow: %w", err)
 		}

@@ -38,3 +38,10 @@ func (s schema) hasViewOf(table string) bool {
 		return o.Type == "view" && slices.ContainsFunc(syntax.ParseChange(o.SQL).Sources, isTable)
 	})
 }
+
+// A column is a stored column of a table.
+type column struct{ Name string }
+
+func readColumns(ctx context.Context, q querier, table string) ([]column, error) {
+	return query[column](ctx, q, "SELECT name FROM pragma_table_info(?, 'main')", table)
+}
