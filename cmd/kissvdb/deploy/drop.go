@@ -42,6 +42,16 @@ func (c child) rowsAtStake(index int) string {
 
 func (c child) name(index int) string { return c.table.nameAfter(index).Object }
 
+// after returns the child as it is once s has run, when its own table may be rebuilt. ok is false if it is gone.
+func (c child) after(s *step) (later child, ok bool) {
+	for _, t := range c.table.versions() {
+		if t.existsAfter(s.index) && (!ok || t == s.table) {
+			c.table, ok = t, true
+		}
+	}
+	return c, ok
+}
+
 // selectActions lists the foreign keys that have an ON DELETE action. A name cannot contain the separator of the columns.
 const selectActions = `SELECT t.name AS "table", k."table" AS parent, k.on_delete AS "action",
   group_concat(k."from", char(0)) AS columns

@@ -70,6 +70,15 @@ func (t *table) versions() []*table {
 	return all
 }
 
+// relatives returns t with its earlier and later versions.
+func (t *table) relatives() []*table {
+	all := t.versions()
+	for r := t.replaces; r != nil && r.old.dropped != nil && !slices.Contains(all, r.old); r = r.old.replaces {
+		all = append(all, r.old)
+	}
+	return all
+}
+
 // survivor returns the table that holds the rows of t after the last migration, or nil if there is none.
 func (t *table) survivor() *table {
 	all := t.versions()

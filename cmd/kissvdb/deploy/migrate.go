@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -36,14 +35,9 @@ func (g *migrator) after(s *step, h hook) { g.hooks[s] = append(g.hooks[s], h) }
 
 // migrate runs all pending migrations.
 func (g *migrator) migrate(ctx context.Context) error {
-	readsBackup := slices.ContainsFunc(g.pending, func(m *migration) bool {
-		return m.has(func(s *step) bool { return s.table != nil && s.table.stored != nil && s.routeFrom(s.table) != nil })
-	})
 	for _, r := range g.lineage.rebuilds {
-		if readsBackup {
-			if err := g.expectKeptEarlier(ctx, r); err != nil {
-				return err
-			}
+		if err := g.expectKeptEarlier(ctx, r); err != nil {
+			return err
 		}
 		g.after(r.copied, func(ctx context.Context) error { return g.counters.carry(ctx, r, r.copied) })
 	}

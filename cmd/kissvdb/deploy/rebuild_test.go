@@ -107,11 +107,19 @@ func TestDrops(t *testing.T) {
 		"restored":              {saveC + rebuildP + restoreC, rowsOfC, ""},
 		"restored in next file": {saveC + rebuildP + nextFile + restoreC, rowsOfC, ""},
 		"restored renamed":      {saveC + rebuildP + "ALTER TABLE c RENAME p TO q;" + restoreC, rowsOfC, ""},
-		"restored later":        {saveC + nextDeployment + rebuildP + restoreC, rowsOfC, "{saved 2}"},
-		"restored changed":      {saveC + rebuildP + "INSERT INTO c SELECT p, upper(x) FROM saved", `[1,"A"] [2,"B"]`, ""},
-		"seeded again":          {rebuildP + "INSERT INTO c VALUES (1, 'a'); INSERT INTO c VALUES (2, 'b')", rowsOfC, ""},
-		"other seeds":           {rebuildP + "INSERT INTO c SELECT id, 'z' FROM p", rowsOfC + ` [1,"z"] [2,"z"]`, ""},
-		"seeds and column":      {rebuildP + "ALTER TABLE c ADD y; INSERT INTO c VALUES (1, 'z', 0); ALTER TABLE c DROP y", rowsOfC + ` [1,"z"]`, ""},
+		"restored twice":        {strings.Repeat(saveC+rebuildP+nextFile+restoreC+nextFile, 2), rowsOfC, ""},
+		"restored into copy":    {saveC + rebuildP + rebuildC("p REFERENCES p, x") + restoreC, rowsOfC, ""},
+		"filled from view": {
+			"CREATE VIEW v AS SELECT * FROM c;" + rebuildP + "INSERT INTO c SELECT id, 'z' FROM p WHERE id NOT IN (SELECT p FROM v)", rowsOfC, "",
+		},
+		"filled from lookup": {
+			"CREATE TABLE l AS SELECT x FROM c;" + nextFile + rebuildP + nextDeployment + "INSERT INTO c SELECT 1, max(x) FROM l", rowsOfC + ` [1,"b"]`, "",
+		},
+		"restored later":   {saveC + nextDeployment + rebuildP + restoreC, rowsOfC, "{saved 2}"},
+		"restored changed": {saveC + rebuildP + "INSERT INTO c SELECT p, upper(x) FROM saved", `[1,"A"] [2,"B"]`, ""},
+		"seeded again":     {rebuildP + "INSERT INTO c VALUES (1, 'a'); INSERT INTO c VALUES (2, 'b')", rowsOfC, ""},
+		"other seeds":      {rebuildP + "INSERT INTO c SELECT id, 'z' FROM p", rowsOfC + ` [1,"z"] [2,"z"]`, ""},
+		"seeds and column": {rebuildP + "ALTER TABLE c ADD y; INSERT INTO c VALUES (1, 'z', 0); ALTER TABLE c DROP y", rowsOfC + ` [1,"z"]`, ""},
 
 		"delete after rebuild": {rebuildP + "DELETE FROM p WHERE id = 1", `[2,"b"]`, "{P 1} {c 1}"},
 		"replace":              {"REPLACE INTO p VALUES (1, NULL)", `[2,"b"]`, "{c 1}"},
@@ -159,6 +167,7 @@ func TestRefusedRebuilds(t *testing.T) {
 
 		"some children": {script: relatives + nextDeployment + saveC + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
 		"derived rows":  {script: saveC + rebuildP + "INSERT INTO c SELECT p, 'new' FROM saved", want: "c with 4 rows instead of 2"},
+		"stale backup":  {script: saveC + "UPDATE c SET x = 'z';" + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
 		"some rows":     {script: saveC + rebuildP + "INSERT INTO c SELECT * FROM saved LIMIT 1", want: "c with 3 rows instead of 2"},
 		"conflict":      {script: saveK + "INSERT INTO k SELECT * FROM b", want: "3.sql:3 has kept the rows", evenAllowed: "UNIQUE"},
 		"replaced":      {script: saveK + "REPLACE INTO k SELECT * FROM b", want: "g with 0 rows instead of 1"},

@@ -56,22 +56,23 @@ func (t *trials) explain(err error) error {
 
 // dropForRebuild drops a table that a copy replaces.
 func (g *migrator) dropForRebuild(ctx context.Context, drop *step, children []child) error {
-	var refills []refill
-	for _, c := range children {
-		if !c.table.isDroppedBy(drop.in) || drop.isFollowedByCopyOf(c.table) {
-			refills = append(refills, findRefill(drop, c, g.pending))
-		}
-	}
-	restorations, err := g.planRestorations(ctx, drop, refills)
+	children = slices.DeleteFunc(children, func(c child) bool {
+		return c.table.isDroppedBy(drop.in) && !drop.isFollowedByCopyOf(c.table)
+	})
+	refills, err := g.findRefills(ctx, drop, children, drop.index)
 	if err != nil {
 		return err
 	}
-	backedUp := restorations != nil && !slices.ContainsFunc(restorations, func(r restoration) bool { return !r.backedUp })
+	restorable, err := g.couldRestoreAll(ctx, drop, refills)
+	if err != nil {
+		return err
+	}
+	backedUp := restorable && !slices.ContainsFunc(refills, func(f refill) bool { return !f.isBackedUp() })
 	switch {
-	case restorations == nil:
+	case !restorable:
 	case !g.trials.failed[drop.index]:
-		for _, r := range restorations {
-			if err := g.expectRestored(ctx, drop, r); err != nil {
+		for _, f := range refills {
+			if err := g.expectRestored(ctx, drop, f); err != nil {
 				return err
 			}
 		}
@@ -88,66 +89,55 @@ func (g *migrator) dropForRebuild(ctx context.Context, drop *step, children []ch
 	return g.dropProtected(ctx, drop)
 }
 
-// A restoration says what must come back to a child: as many rows, with the same values in the compared columns.
-type restoration struct {
-	refill
-	rows int64
-	// compared omits the columns that the deployment carries through a backup, because it may convert their values.
-	compared []string
-	backedUp bool // true if a backup carries all columns
-}
-
-// planRestorations returns nil unless drop would delete rows, and later steps could restore all children.
-func (g *migrator) planRestorations(ctx context.Context, drop *step, refills []refill) (all []restoration, err error) {
+// couldRestoreAll reports whether drop would delete rows, and later steps could restore all children.
+func (g *migrator) couldRestoreAll(ctx context.Context, drop *step, refills []refill) (bool, error) {
 	deletes := slices.ContainsFunc(refills, func(f refill) bool { return f.cascades })
 	neglects := slices.ContainsFunc(refills, func(f refill) bool { return f.writes == nil })
 	if !deletes || neglects {
-		return nil, nil
+		return false, nil
 	}
 	for _, f := range refills {
 		referring, err := count(ctx, g.tx, f.referringRows(drop.index))
 		if err != nil || !f.couldRestore(referring) {
-			return nil, err
+			return false, err
 		}
-		r := restoration{refill: f, backedUp: f.route != nil}
-		if r.rows, err = count(ctx, g.tx, f.rowsAtStake(drop.index)); err != nil {
-			return nil, err
-		}
-		columns, err := readColumns(ctx, g.tx, f.name(drop.index))
-		if err != nil {
-			return nil, err
-		}
-		for _, column := range columns {
-			carried := f.carries(column.Name)
-			r.backedUp = r.backedUp && (carried || !f.cascades)
-			if !carried || f.route[0].index <= g.lineage.applied { // The backup of an earlier deployment may be stale.
-				r.compared = append(r.compared, sqlite3.QuoteIdentifier(column.Name))
-			}
-		}
-		all = append(all, r)
 	}
-	return all, nil
+	return true, nil
 }
 
-// expectRestored makes the trial of drop fail unless the rows of a child come back.
-func (g *migrator) expectRestored(ctx context.Context, drop *step, r restoration) error {
+// expectRestored makes the trial of drop fail unless a child gets as many rows back, with the same values.
+func (g *migrator) expectRestored(ctx context.Context, drop *step, f refill) error {
 	g.trials.open = append(g.trials.open, drop)
-	restored := r.rowsAtStake(r.last().index)
-	missing := fmt.Sprintf("SELECT 1 WHERE (SELECT count(*) FROM (%s)) < %d", restored, r.rows)
-	if r.compared != nil {
+	original := f.rowsAtStake(drop.index)
+	rows, err := count(ctx, g.tx, original)
+	if err != nil {
+		return err
+	}
+	later, _ := f.after(f.last()) // The child exists, because that step writes to it.
+	restored := later.rowsAtStake(f.last().index)
+	missing := fmt.Sprintf("SELECT 1 WHERE (SELECT count(*) FROM (%s)) < %d", restored, rows)
+	compared := f.all
+	if f.hasFreshBackup(g.pending) {
+		compared = f.unconverted()
+	}
+	if len(compared) > 0 {
+		var names []string
+		for _, c := range compared {
+			names = append(names, sqlite3.QuoteIdentifier(c.Name))
+		}
+		columns := strings.Join(names, ", ")
 		g.trials.saved++
 		saved := fmt.Sprintf("temp.%s%d", savedPrefix, g.trials.saved)
-		columns := strings.Join(r.compared, ", ")
-		save := fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, columns, r.rowsAtStake(drop.index))
+		save := fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, columns, original)
 		if _, err := g.tx.Exec(ctx, save); err != nil {
 			return err
 		}
 		missing += fmt.Sprintf(" OR EXISTS (SELECT * FROM %s EXCEPT SELECT %s FROM (%s))", saved, columns, restored)
 	}
-	for _, s := range r.writes {
+	for _, s := range f.writes {
 		s.restores = true
 	}
-	g.after(r.last(), func(ctx context.Context) error {
+	g.after(f.last(), func(ctx context.Context) error {
 		found, err := count(ctx, g.tx, missing)
 		if found > 0 || isRefusal(err) { // The query is refused if a compared column is gone.
 			return g.trials.fail(drop)
@@ -177,8 +167,12 @@ func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills 
 			last = f.last()
 		}
 	}
+	if last == nil {
+		return nil
+	}
 	for _, f := range refills {
-		if last == nil || !f.table.existsAfter(last.index) {
+		later, exists := f.after(last)
+		if !exists {
 			continue
 		}
 		before, err := count(ctx, g.tx, f.rowsAtStake(now))
@@ -186,31 +180,31 @@ func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills 
 			return err
 		}
 		g.after(last, func(ctx context.Context) error {
-			after, err := count(ctx, g.tx, f.rowsAtStake(last.index))
+			after, err := count(ctx, g.tx, later.rowsAtStake(last.index))
 			if err != nil || after == before || after > before && f.route == nil {
 				return err
 			}
 			finding := last.at.errorf("%s, so restoring them leaves %s with %s instead of %d",
-				kept, f.name(last.index), results.Count(after, "row"), before)
+				kept, later.name(last.index), results.Count(after, "row"), before)
 			return g.review.refuse(drop.in.file, finding, "remove the statements that restore them")
 		})
 	}
 	return nil
 }
 
-// expectKeptEarlier is expectKept for a rebuild that an earlier deployment may have run.
+// expectKeptEarlier is expectKept for a rebuild in the last file that has run, whose children the next file may restore.
 func (g *migrator) expectKeptEarlier(ctx context.Context, r *rebuild) error {
 	drop, now := r.old.dropped, g.lineage.applied
-	if drop == nil || drop.index > now || !drop.enforced || !r.new.existsAfter(now) {
+	if drop == nil || drop.index > now || drop.in.end < now || !drop.enforced || !r.new.existsAfter(now) {
 		return nil
 	}
 	children, err := g.children(ctx, r.new, now)
 	if err != nil {
 		return err
 	}
-	var refills []refill
-	for _, c := range children {
-		refills = append(refills, findRefill(drop, c, g.pending))
+	refills, err := g.findRefills(ctx, drop, children, now)
+	if err != nil {
+		return err
 	}
 	return g.expectKept(ctx, drop, now, refills, false)
 }

@@ -40,8 +40,11 @@ func (s schema) hasViewOf(table string) bool {
 }
 
 // A column is a stored column of a table.
-type column struct{ Name string }
+type column struct {
+	Name, Type string
+	PK         int // its position in the primary key, counted from 1, or 0
+}
 
 func readColumns(ctx context.Context, q querier, table string) ([]column, error) {
-	return query[column](ctx, q, "SELECT name FROM pragma_table_info(?, 'main')", table)
+	return query[column](ctx, q, "SELECT name, type, pk FROM pragma_table_info(?, 'main')", table)
 }
