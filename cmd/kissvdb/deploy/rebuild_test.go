@@ -168,7 +168,7 @@ func TestRefusedRebuilds(t *testing.T) {
 		"some children": {script: relatives + nextDeployment + saveC + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
 		"derived rows":  {script: saveC + rebuildP + "INSERT INTO c SELECT p, 'new' FROM saved", want: "c with 4 rows instead of 2"},
 		"stale backup":  {script: saveC + "UPDATE c SET x = 'z';" + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
-		"some rows":     {script: saveC + rebuildP + "INSERT INTO c SELECT * FROM saved LIMIT 1", want: "c with 3 rows instead of 2"},
+		"some rows":     {script: saveC + rebuildP + "INSERT INTO c SELECT * FROM saved LIMIT 1", want: "3 rows instead of 2: do not insert them again, or keep only"},
 		"conflict":      {script: saveK + "INSERT INTO k SELECT * FROM b", want: "3.sql:3 has kept the rows", evenAllowed: "UNIQUE"},
 		"replaced":      {script: saveK + "REPLACE INTO k SELECT * FROM b", want: "g with 0 rows instead of 1"},
 

@@ -154,14 +154,14 @@ func (g *migrator) expectRestored(ctx context.Context, drop *step, f refill) err
 // would run the drop as written.
 func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills []refill, allowable bool) error {
 	kept := fmt.Sprintf("the rebuild in %s:%d has kept the rows", drop.in.file.name, drop.at.line)
-	hint := kept + " of this table: do not insert them again"
+	remedy := "do not insert them again"
 	if allowable {
-		hint += ", or keep only the restored rows with --allow " + drop.in.file.name
+		remedy += ", or keep only the restored rows with --allow " + drop.in.file.name
 	}
 	var last *step
 	for _, f := range refills {
 		for _, s := range f.writes {
-			g.trials.hints[s.at] = hint
+			g.trials.hints[s.at] = kept + " of this table: " + remedy
 		}
 		if f.cascades && f.route != nil && (last == nil || f.last().index > last.index) {
 			last = f.last()
@@ -186,7 +186,10 @@ func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills 
 			}
 			finding := last.at.errorf("%s, so restoring them leaves %s with %s instead of %d",
 				kept, later.name(last.index), results.Count(after, "row"), before)
-			return g.review.refuse(drop.in.file, finding, "remove the statements that restore them")
+			if allowable {
+				return fmt.Errorf("%w: %s", finding, remedy)
+			}
+			return g.review.refuse(drop.in.file, finding, remedy)
 		})
 	}
 	return nil
