@@ -146,6 +146,8 @@ func TestDropAfterFailedCopy(t *testing.T) {
 	c.apart(off + "CREATE TABLE new (id INTEGER PRIMARY KEY, v REFERENCES t)")
 	c.another().want("INSERT INTO new SELECT id, 7 FROM t", violation)
 	c.another().want(drop, violation)
+	c.apart(off)
+	c.another().want(drop, violation)
 	c.apart("INSERT INTO new SELECT * FROM t;" + drop + rename)
 	c.want("SELECT count(*) FROM child JOIN t USING (id)", "1")
 }

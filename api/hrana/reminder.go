@@ -53,6 +53,7 @@ func (m *memory) turnOff(now *schema, inTx bool) {
 	next := &reminder{Tables: now.tables, Lasting: !inTx}
 	if r := m.current; r != nil {
 		next.Lasting = next.Lasting || r.Lasting
+		next.FailedCopies = r.FailedCopies
 		// Another connection may repeat the pragma in the middle of a rebuild, whose new table must remain new. No table
 		// refers to that one yet, so a list that lacks a parent is left over from earlier work.
 		if created := now.tables.without(r.Tables); !created.overlaps(now.parents) {
