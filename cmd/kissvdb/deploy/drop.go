@@ -184,8 +184,11 @@ func (s *step) isFollowedByCopyOf(t *table) bool {
 	})
 }
 
-// archiveName matches the names that people give to a copy that is not meant to replace its table.
-var archiveName = regexp.MustCompile(`archiv|backup|(^|_)(bak|history|legacy|old)(_|$)`)
+// These patterns match what people add to the name of a table in order to name its copy.
+var (
+	replacementName = regexp.MustCompile(`^_*(new|te?mp|v?\d+)_*$`)
+	archiveName     = regexp.MustCompile(`archiv|backup|(^|_)(bak|history|legacy|old)(_|$)`)
+)
 
 // refuseUnfinishedRebuild objects to a drop that would change a child, if the rows have moved into a table that seems
 // meant to take the place of the dropped table.
@@ -198,9 +201,11 @@ func (g *migrator) refuseUnfinishedRebuild(ctx context.Context, drop *step, c ch
 	if err != nil {
 		return err
 	}
+	affix := func(t *table) string { return strings.TrimSuffix(strings.TrimPrefix(t.lastName().Object, old), old) }
 	moves := func(fill *step) bool {
 		omits := func(c column) bool { return !fill.selects(c.Name) }
-		return slices.Contains(fill.reads, drop.table) && (fill.in == drop.in || !slices.ContainsFunc(columns, omits))
+		return slices.Contains(fill.reads, drop.table) &&
+			(fill.in == drop.in || replacementName.MatchString(affix(fill.table)) || !slices.ContainsFunc(columns, omits))
 	}
 	for _, t := range g.lineage.tables {
 		name := t.lastName().Object
@@ -208,7 +213,7 @@ func (g *migrator) refuseUnfinishedRebuild(ctx context.Context, drop *step, c ch
 		if t.created == nil || t.dropped != nil || t.replaces != nil || !syntax.HasToken(t.created.sql, "PRIMARY") {
 			continue
 		}
-		if slices.ContainsFunc(t.fills, moves) && !archiveName.MatchString(name) {
+		if slices.ContainsFunc(t.fills, moves) && !archiveName.MatchString(affix(t)) {
 			finding := drop.at.errorf("the rows of %s are copied to %s, but %s still depends on %s, and loses data with it",
 				old, name, c.name(drop.index), old)
 			return g.review.refuse(drop.in.file, finding, fmt.Sprintf("rename %s to %s after the drop", name, old))

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -35,11 +36,15 @@ func (g *migrator) after(s *step, h hook) { g.hooks[s] = append(g.hooks[s], h) }
 
 // migrate runs all pending migrations.
 func (g *migrator) migrate(ctx context.Context) error {
+	mayRestore := slices.ContainsFunc(g.pending, func(m *migration) bool { return m.has((*step).readsOwnCopy) })
 	for _, r := range g.lineage.rebuilds {
+		g.after(r.copied, func(ctx context.Context) error { return g.counters.carry(ctx, r, r.copied) })
+		if !mayRestore {
+			continue
+		}
 		if err := g.expectKeptEarlier(ctx, r); err != nil {
 			return err
 		}
-		g.after(r.copied, func(ctx context.Context) error { return g.counters.carry(ctx, r, r.copied) })
 	}
 	var unchecked []string // the files that have run since the last check, any of which may have caused a violation
 	var deferred, droppedTable bool

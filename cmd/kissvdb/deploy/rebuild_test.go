@@ -163,7 +163,13 @@ func TestRefusedRebuilds(t *testing.T) {
 		"view":             {script: "DROP TABLE c; CREATE VIEW v AS SELECT * FROM p;" + renameFirst + "DROP TABLE old_p", want: "the view v refers"},
 		"mistyped table":   {script: keysOff + "DELETE FROM c;" + rebuildC("p REFERENCES pp, x"), want: "missing table pp"},
 		"renamed too late": {script: strings.ReplaceAll(createNew+copyP, "new_p", "q") + nextDeployment + dropP, want: "rename q to p"},
-		"never renamed":    {script: createNew + copyP + dropP, want: "rename new_p to p", repair: renameNew},
+		"fewer columns":    {script: createNew + "INSERT INTO new_p (id) SELECT id FROM p" + nextDeployment + dropP, want: "rename new_p"},
+		"name of archive": {
+			script: "ALTER TABLE p RENAME TO history; CREATE TABLE history_new (id PRIMARY KEY);" +
+				"INSERT INTO history_new SELECT id FROM history; DROP TABLE history",
+			want: "rename history_new",
+		},
+		"never renamed": {script: createNew + copyP + dropP, want: "rename new_p to p", repair: renameNew},
 
 		"some children": {script: relatives + nextDeployment + saveC + rebuildP + restoreC, want: "c with 4 rows instead of 2"},
 		"derived rows":  {script: saveC + rebuildP + "INSERT INTO c SELECT p, 'new' FROM saved", want: "c with 4 rows instead of 2"},
@@ -205,7 +211,13 @@ func TestRefusedRebuilds(t *testing.T) {
 
 func TestRestoreInLaterDeployment(t *testing.T) {
 	db := start(t)
-	db.refuse(db.prepare(saveC+rebuildP+nextDeployment+restoreC), "c with 4 rows instead of 2")
+	db.refuse(db.prepare(saveC+rebuildP+nextFile+"SELECT 1"+nextDeployment+restoreC), "c with 4 rows instead of 2")
+}
+
+func TestRestoreOfSomeColumns(t *testing.T) {
+	db := start(t)
+	const save, restore = "CREATE TABLE b AS SELECT p FROM c;", "ALTER TABLE c DROP x; INSERT INTO c SELECT p FROM b"
+	db.refuse(db.prepare(save+rebuildP+nextFile+restore), "c with 4 rows instead of 2")
 }
 
 // TestAllowedRebuild checks that --allow leaves a rebuild protected, unless the file restores its children from backups.

@@ -50,8 +50,8 @@ func (g *migrator) findRefill(ctx context.Context, drop *step, c child, now int)
 			}
 		}
 		route := backupRoute(s, drop, versions)
-		// Outside the file, a table that has only some of the columns serves another purpose.
-		if route != nil && (route[0].in == drop.in && s.in == drop.in || f.isSavedBy(route[0])) {
+		// If an earlier file has copied only some of the columns, that copy serves another purpose.
+		if route != nil && (route[0].in == drop.in || f.isSavedBy(route[0])) {
 			f.route = route
 		} else if s.in != drop.in {
 			continue
@@ -74,6 +74,14 @@ func backupRoute(s, drop *step, versions []*table) []*step {
 		}
 	}
 	return nil
+}
+
+// readsOwnCopy reports whether s gives an existing table rows that came from that table.
+func (s *step) readsOwnCopy() bool {
+	if s.table == nil || s.table.stored == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.table.relatives(), func(t *table) bool { return s.routeFrom(t) != nil })
 }
 
 // isSavedBy reports whether a backup has the columns that the drop would destroy, apart from the primary key.

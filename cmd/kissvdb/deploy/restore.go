@@ -195,10 +195,10 @@ func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills 
 	return nil
 }
 
-// expectKeptEarlier is expectKept for a rebuild in the last file that has run, whose children the next file may restore.
+// expectKeptEarlier is expectKept for a rebuild that has run, whose children a pending file may restore.
 func (g *migrator) expectKeptEarlier(ctx context.Context, r *rebuild) error {
 	drop, now := r.old.dropped, g.lineage.applied
-	if drop == nil || drop.index > now || drop.in.end < now || !drop.enforced || !r.new.existsAfter(now) {
+	if drop == nil || drop.index > now || !drop.enforced || !r.new.existsAfter(now) {
 		return nil
 	}
 	children, err := g.children(ctx, r.new, now)
