@@ -78,6 +78,22 @@ func TestTableRebuildsEndAtOn(t *testing.T) {
 	}
 }
 
+// TestTableRebuildsAfterDump checks that the pragma of a dump protects a later rebuild, but does not stop later cascades.
+func TestTableRebuildsAfterDump(t *testing.T) {
+	t.Parallel()
+	dump := filepath.Join(t.TempDir(), "dump.sql")
+	if err := os.WriteFile(dump, []byte(fkOff+"BEGIN;"+rebuildSchema+"; COMMIT;"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for next, keeps := range map[string]bool{rebuildP: true, "DELETE FROM p;": false} {
+		url := rebuildNode(t)
+		typeIntoShell(t, url, []string{".read " + dump, next})
+		if rows := firstColumn(t, openPool(t, "kissvdb", url), "SELECT v FROM cascading"); (rows != nil) != keeps {
+			t.Errorf("%s has left %q", next, rows)
+		}
+	}
+}
+
 func rebuildClient(t *testing.T, url string) *client.Client {
 	c, err := client.Open(client.Config{Endpoints: []string{url}})
 	if err != nil {

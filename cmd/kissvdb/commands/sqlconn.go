@@ -18,7 +18,7 @@ const (
 // at each commit, so the command sends it again with each write or transaction.
 type connection struct {
 	keysOff    bool
-	overridden bool // Since OFF, a transaction has sent an ON, which the nodes obey and SQLite ignores.
+	overridden bool // Foreign keys are on where SQLite has them off, after a dump or an ON within a transaction.
 	deferred   bool // PRAGMA defer_foreign_keys waits for the next write or transaction.
 	begun      bool // BEGIN has opened a transaction.
 	savepoints sqltext.Savepoints
@@ -110,6 +110,7 @@ func (s *Session) guardDrops(statements []string) (guarded []string) {
 // because SQLite might have stopped between the two pragmas.
 func (s *Session) note(request []sqltext.Statement, ok bool) {
 	c := s.conn
+	wereOn := !c.keysOff
 	for _, statement := range request {
 		c = c.after(statement.SQL)
 		if c.keysOff && !s.conn.keysOff {
@@ -125,5 +126,9 @@ func (s *Session) note(request []sqltext.Statement, ok bool) {
 		if !ok {
 			s.rebuilds.Hold(&statement)
 		}
+	}
+	// A dump turns foreign keys off for its own transaction, and never on again. Later deletions should still cascade.
+	if ok && wereOn && c.keysOff && classOf(request[len(request)-1].SQL).Verb == syntax.VerbCommit {
+		s.conn.keysOff, s.conn.overridden = false, true
 	}
 }
