@@ -137,12 +137,14 @@ func replicatedPart(body string) string {
 
 // describesKey checks that openapi.yaml documents Idempotency-Key for op if and only if op is a write. A
 // write is recognized by its 504 response, which reports an unknown outcome. The cluster routes do not
-// count as writes, and neither do the routes that answer with the current progress of embedding.
+// count as writes, and neither do the routes that answer with the current progress of embedding. The routes
+// of libSQL's protocol refuse the header, so they must not document it.
 func describesKey(t *testing.T, route string, op *openapi3.Operation, covered bool) {
 	t.Helper()
 	takes := op.Parameters.GetByInAndName("header", "Idempotency-Key") != nil
 	administers := op.Tags[0] == "cluster" || op.OperationID == "setEmbedding" || op.OperationID == "retryEmbedding"
-	if writes := op.Responses.Status(http.StatusGatewayTimeout) != nil && !administers; takes != writes {
+	refuses := op.Tags[0] == "libsql"
+	if writes := op.Responses.Status(http.StatusGatewayTimeout) != nil && !administers && !refuses; takes != writes {
 		t.Errorf("%s: writes %v, has the parameter IdempotencyKey %v", route, writes, takes)
 	}
 	if !takes {
