@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 // linkedPage follows a number with two live queries and a view. Its arguments are the next page and the node's URL.
@@ -31,57 +33,57 @@ const linkedPage = `<!doctype html><a href="/%d">Next</a>
 func TestBackForwardCache(t *testing.T) {
 	t.Parallel()
 	const links = 10
-	node := StartProcesses(t, 1, "--sqlite-enabled").nodes[0]
+	node := harness.StartProcesses(t, 1, "--sqlite-enabled").Nodes()[0]
 	runScript(t, node.Client, "CREATE TABLE t(n); INSERT INTO t VALUES (0)")
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		number, _ := strconv.Atoi(strings.TrimPrefix(r.URL.Path, "/")) // The first page has no number.
 		fmt.Fprintf(w, linkedPage, number+1, node.URL)
 	}))
 	t.Cleanup(site.Close)
-	page := startChromium(t).open(site.URL)
+	page := browser.Start(t).Open(site.URL)
 	storeNumber(page, 0)
 	expectNumber(page, node, 0)
 	for n := 1; n <= links; n++ {
-		page.follow("a")
+		page.Follow("a")
 		storeNumber(page, n)
 		expectNumber(page, node, n)
 	}
 
 	for _, path := range []string{"/9", "/8"} {
-		page.eval("setTimeout(() => history.back()); ''")
+		page.Eval("setTimeout(() => history.back()); ''")
 		clienttest.WaitFor(t, "the browser to restore "+path+" from its cache", func() error {
-			if lines := page.lines(); !slices.Contains(lines, "restored "+path) {
+			if lines := page.Lines(); !slices.Contains(lines, "restored "+path) {
 				return fmt.Errorf("the console shows %q", lines)
 			}
 			return nil
 		})
 		expectNumber(page, node, links)
 	}
-	if reports := page.eval("reports.join()"); reports != "" {
+	if reports := page.Eval("reports.join()"); reports != "" {
 		t.Errorf("on_connection has reported %s without an outage", reports)
 	}
 
 	node.Kill()
-	page.waitFor("the page to learn of the outage", "reports.join() === 'false'")
+	page.WaitFor("the page to learn of the outage", "reports.join() === 'false'")
 	node.Start()
-	page.waitFor("the page to learn that the node is back", "reports.join() === 'false,true'")
+	page.WaitFor("the page to learn that the node is back", "reports.join() === 'false,true'")
 	storeNumber(page, links+1)
 	expectNumber(page, node, links+1)
 }
 
 // storeNumber makes a linkedPage write the number that it follows.
-func storeNumber(page *tab, n int) {
-	page.t.Helper()
-	page.eval(fmt.Sprintf("db.exec('UPDATE t SET n = %d').then(() => db.put('n', %[1]d)).then(String)", n))
+func storeNumber(page *browser.Page, n int) {
+	page.T().Helper()
+	page.Eval(fmt.Sprintf("db.exec('UPDATE t SET n = %d').then(() => db.put('n', %[1]d)).then(String)", n))
 }
 
 // expectNumber waits until a linkedPage shows n, and until the node has only that page's connections.
-func expectNumber(page *tab, node *Process, n int) {
-	t := page.t
+func expectNumber(page *browser.Page, node *harness.Process, n int) {
+	t := page.T()
 	t.Helper()
-	page.waitFor(fmt.Sprint("the page to show ", n), fmt.Sprintf("shown.join() === '%d,%[1]d,%[1]d'", n))
+	page.WaitFor(fmt.Sprint("the page to show ", n), fmt.Sprintf("shown.join() === '%d,%[1]d,%[1]d'", n))
 	clienttest.WaitFor(t, "only the visible page to have connections", func() error {
-		live, streams := metricValue(t, node, "kissvdb_sql_live_connections"), metricValue(t, node, "sse_clients")
+		live, streams := harness.MetricValue(t, node, "kissvdb_sql_live_connections"), harness.MetricValue(t, node, "sse_clients")
 		if live != 2 || streams != 1 {
 			return fmt.Errorf("the node has %v live queries and %v streams", live, streams)
 		}

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // megabytes sets the amount of test data. A large value turns TestIncrementalBackup into a benchmark:
@@ -31,17 +33,14 @@ const (
 type backupData struct {
 	t    testing.TB
 	dir  string
-	node *Process
+	node *harness.Process
 	rng  *rand.Rand
 }
 
 // run runs a kissvdb command against the node and returns its output.
 func (d *backupData) run(args ...string) string {
 	d.t.Helper()
-	bin, err := build()
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	bin := harness.Program(d.t)
 	cmd := exec.Command(bin, args...)
 	_, port, _ := strings.Cut(strings.TrimPrefix(d.node.URL, "http://"), ":")
 	cmd.Env = append(os.Environ(), "PORT="+port)
@@ -131,7 +130,7 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 	d.t.Helper()
 	exec := func(statement string) {
 		d.t.Helper()
-		if _, err := d.node.Do(requestContext(d.t), "POST", "/v1/sql/exec", map[string]any{"sql": statement}, nil); err != nil {
+		if _, err := d.node.Do(harness.RequestContext(d.t), "POST", "/v1/sql/exec", map[string]any{"sql": statement}, nil); err != nil {
 			d.t.Fatal(err)
 		}
 	}
@@ -149,7 +148,7 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 // backup.
 func TestIncrementalBackup(t *testing.T) {
 	t.Parallel()
-	node := StartProcesses(t, 1, "--sqlite-enabled").nodes[0]
+	node := harness.StartProcesses(t, 1, "--sqlite-enabled").Nodes()[0]
 	d := &backupData{t: t, dir: t.TempDir(), node: node, rng: rand.New(rand.NewPCG(1, 2))}
 	d.change(1)
 	backups := filepath.Join(d.dir, "backups")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
@@ -49,16 +50,16 @@ func TestOneBearer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newProcesses(t, 3, "--sqlite-enabled")
-	for _, p := range c.nodes {
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
+	for _, p := range c.Nodes() {
 		p.Key = grammar.APIKey
-		p.environ = append(p.environ, "RUSTKISS_API_KEY="+p.Key, fmt.Sprint("GOMEMLIMIT=", smallMemory))
+		p.AddEnv("RUSTKISS_API_KEY="+p.Key, fmt.Sprint("GOMEMLIMIT=", smallMemory))
 	}
-	c.start()
+	c.Start()
 	// The test's cleanup compares the event streams of all running nodes, but this test makes the streams too
 	// long for that. Kill the nodes first to skip the comparison.
-	defer c.end()
-	admin := c.nodes[0].Client
+	defer c.KillAll()
+	admin := c.Nodes()[0].Client
 	user := startSecondUser(t, c.Followers()[0])
 	defer user.finish()
 	if *bearerFill {
@@ -74,8 +75,8 @@ func TestOneBearer(t *testing.T) {
 			user.refused.Store(false)
 		}
 		dropTables(t, admin)
-		b.runSeed(c.nodes, rules.Generator(seed))
-		if len(c.Up()) < len(c.nodes) {
+		b.runSeed(c.Nodes(), rules.Generator(seed))
+		if len(c.Up()) < len(c.Nodes()) {
 			t.Errorf("a node has stopped in seed %d", seed)
 		}
 	}
@@ -106,7 +107,7 @@ func newBearer(t *testing.T) *bearer {
 
 // runSeed creates the collections and tables that g needs, and sends the request sequences that g generates
 // to all nodes concurrently.
-func (b *bearer) runSeed(nodes []*Process, g *grammar.Generator) {
+func (b *bearer) runSeed(nodes []*harness.Process, g *grammar.Generator) {
 	ctx, cancel := context.WithTimeout(b.t.Context(), seedTime)
 	defer cancel()
 	b.runSteps(ctx, nodes[0], grammar.APIKey, g.Setup())
@@ -127,7 +128,7 @@ func (b *bearer) runSeed(nodes []*Process, g *grammar.Generator) {
 
 // runSteps sends the request of each step to p. It then rolls back any SQL transaction that the steps have
 // left open.
-func (b *bearer) runSteps(ctx context.Context, p *Process, token string, steps []grammar.Step) {
+func (b *bearer) runSteps(ctx context.Context, p *harness.Process, token string, steps []grammar.Step) {
 	session := grammar.Session{Serial: int(b.scenes.Add(1)) * 10_000}
 	if slices.ContainsFunc(steps, func(s grammar.Step) bool { return strings.Contains(string(s), "/sql/begin") }) {
 		steps = append(steps, `ann POST /v1/sql/rollback {"transaction":"$transaction"}`)
@@ -147,7 +148,7 @@ func (b *bearer) runSteps(ctx context.Context, p *Process, token string, steps [
 }
 
 // insist retries a request until the rate limit admits it, and returns the body of the response.
-func (b *bearer) insist(ctx context.Context, p *Process, token string, r *grammar.Request) []byte {
+func (b *bearer) insist(ctx context.Context, p *harness.Process, token string, r *grammar.Request) []byte {
 	for {
 		status, body := b.send(ctx, p, token, r)
 		b.mu.Lock()
@@ -164,7 +165,7 @@ func (b *bearer) insist(ctx context.Context, p *Process, token string, r *gramma
 }
 
 // send sends a request once. A stream stays open until ctx ends.
-func (b *bearer) send(ctx context.Context, p *Process, token string, r *grammar.Request) (status int, body []byte) {
+func (b *bearer) send(ctx context.Context, p *harness.Process, token string, r *grammar.Request) (status int, body []byte) {
 	req, err := r.HTTP(ctx, p.URL, token)
 	if err != nil {
 		return http.StatusBadRequest, nil
@@ -183,7 +184,7 @@ func (b *bearer) send(ctx context.Context, p *Process, token string, r *grammar.
 }
 
 // fillNodes stores documents until the cluster refuses to store more.
-func fillNodes(t *testing.T, admin *Client) {
+func fillNodes(t *testing.T, admin *harness.Client) {
 	doc := map[string]string{"text": strings.Repeat("x", 200_000)}
 	for i := range 2 * smallMemory / len(doc["text"]) {
 		_, err := admin.Do(t.Context(), http.MethodPut, fmt.Sprint("/v1/doc/filling/", i), doc, nil)
@@ -199,24 +200,24 @@ func fillNodes(t *testing.T, admin *Client) {
 }
 
 // makeRoom deletes the documents, the vectors and the bearer's keys, and waits until writes succeed.
-func makeRoom(t *testing.T, admin *Client) {
+func makeRoom(t *testing.T, admin *harness.Client) {
 	for _, model := range []string{"/v1/doc", "/v1/vector"} {
 		var list struct{ Collections []struct{ Collection string } }
-		mustDo(t, admin, http.MethodGet, model, nil, &list)
+		harness.MustDo(t, admin, http.MethodGet, model, nil, &list)
 		for _, c := range list.Collections {
-			mustDo(t, admin, http.MethodDelete, model+"/"+c.Collection, nil, nil)
+			harness.MustDo(t, admin, http.MethodDelete, model+"/"+c.Collection, nil, nil)
 		}
 	}
 	for after := ""; ; {
-		var items []Item
-		mustDo(t, admin, http.MethodGet, "/v1/state?limit=100&after="+url.QueryEscape(after), nil, &items)
+		var items []harness.Item
+		harness.MustDo(t, admin, http.MethodGet, "/v1/state?limit=100&after="+url.QueryEscape(after), nil, &items)
 		if len(items) == 0 {
 			break
 		}
 		for _, item := range items {
 			if after = item.Key; after != secondKey {
 				deletion := map[string]any{"operations": []any{map[string]string{"op": "state.delete", "key": after}}}
-				mustDo(t, admin, http.MethodPost, "/v1/tx", deletion, nil)
+				harness.MustDo(t, admin, http.MethodPost, "/v1/tx", deletion, nil)
 			}
 		}
 	}
@@ -227,28 +228,21 @@ func makeRoom(t *testing.T, admin *Client) {
 }
 
 // dropTables drops as many tables and views as it can, so that the next seed starts with a fresh schema.
-func dropTables(t *testing.T, admin *Client) {
+func dropTables(t *testing.T, admin *harness.Client) {
 	const drops = `SELECT printf('PRAGMA foreign_keys=OFF; DROP %s "%w"', type, name) AS sql FROM sqlite_schema
 		WHERE type IN ('table', 'view') ORDER BY rootpage`
 	var schema struct{ Rows []map[string]any }
-	mustDo(t, admin, http.MethodPost, "/v1/sql/query", map[string]any{"sql": drops}, &schema)
+	harness.MustDo(t, admin, http.MethodPost, "/v1/sql/query", map[string]any{"sql": drops}, &schema)
 	for _, drop := range schema.Rows {
 		drop["script"] = true
 		admin.Do(t.Context(), http.MethodPost, "/v1/sql/exec", drop, nil)
 	}
 }
 
-func compareChecksums(t *testing.T, c *Processes) {
-	var want Checksum
-	mustDo(t, c.nodes[0].Client, http.MethodPost, "/v1/cluster/checksum", nil, &want)
-	for _, p := range c.nodes {
-		clienttest.WaitFor(t, "the checksum of "+p.ID, func() error { return checkChecksum(t.Context(), p.Client, want) })
-	}
-}
-
-func mustDo(t *testing.T, c *Client, method, path string, body, out any) {
-	t.Helper()
-	if _, err := c.Do(t.Context(), method, path, body, out); err != nil {
-		t.Fatalf("%s %s: %v", method, path, err)
+func compareChecksums(t *testing.T, c *harness.Processes) {
+	var want harness.Checksum
+	harness.MustDo(t, c.Nodes()[0].Client, http.MethodPost, "/v1/cluster/checksum", nil, &want)
+	for _, p := range c.Nodes() {
+		clienttest.WaitFor(t, "the checksum of "+p.ID, func() error { return harness.CheckChecksum(t.Context(), p.Client, want) })
 	}
 }

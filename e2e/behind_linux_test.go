@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/wan"
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
@@ -89,7 +90,7 @@ func (row behindRow) run(t *testing.T) {
 	c.openGoodNodes()
 	if row.fail != nil {
 		for _, p := range table.proxies {
-			waitUsesNodes(t, p, c.nodes[1:]...)
+			waitUsesNodes(t, p, c.Nodes()[1:]...)
 		}
 		start = time.Now()
 		row.fail(c)
@@ -128,52 +129,52 @@ func (row behindRow) judge(t *testing.T, cells map[string]*cell, start time.Time
 // behindCluster is a cluster with one follower that will fail. Clients reach the other nodes over slower links,
 // so they prefer the bad node, and cannot reach them at all until openGoodNodes is called.
 type behindCluster struct {
-	*Processes
-	bad   *Process
-	good  *Process     // the leader
-	peers *wan.Network // the links between the nodes
+	*harness.Processes
+	bad   *harness.Process
+	good  *harness.Process // the leader
+	peers *wan.Network     // the links between the nodes
 	// advertised holds the URLs at which clients reach the nodes.
 	advertised []string
 	tick       atomic.Int64 // the last acknowledged value of the key "tick"
 }
 
 func startBehindCluster(t *testing.T, smallDisks bool) *behindCluster {
-	c := &behindCluster{Processes: newProcesses(t, 3, "--sqlite-enabled")}
-	c.bad, c.good = c.nodes[0], c.nodes[1]
-	c.peers = c.separate(wan.Shape{})
+	c := &behindCluster{Processes: harness.NewProcesses(t, 3, "--sqlite-enabled")}
+	c.bad, c.good = c.Nodes()[0], c.Nodes()[1]
+	c.peers = c.Separate(wan.Shape{})
 	c.advertised = []string{c.bad.URL}
 	for i, address := range ports.Addresses(t, 2) {
 		c.advertised = append(c.advertised, "http://"+address)
-		c.nodes[i+1].args = append(c.nodes[i+1].args, "--advertise-url", "http://"+address)
+		c.Nodes()[i+1].AddFlags("--advertise-url", "http://"+address)
 	}
 	if smallDisks {
-		c.onSmallMachines(smallDisk)
+		c.OnSmallMachines(harness.SmallDisk)
 	}
-	c.start()
-	t.Cleanup(c.end) // The nodes cannot be compared.
+	c.Start()
+	t.Cleanup(c.KillAll) // The nodes cannot be compared.
 	c.lead()
 	return c
 }
 
 // lead makes the good node the leader.
 func (c *behindCluster) lead() {
-	clienttest.WaitFor(c.t, c.good.ID+" to lead", func() error {
-		_, err := c.good.Do(requestContext(c.t), http.MethodPost, "/v1/cluster/leader", map[string]string{"id": c.good.ID}, nil)
+	clienttest.WaitFor(c.T(), c.good.ID+" to lead", func() error {
+		_, err := c.good.Do(harness.RequestContext(c.T()), http.MethodPost, "/v1/cluster/leader", map[string]string{"id": c.good.ID}, nil)
 		return err
 	})
 }
 
 func (c *behindCluster) must(err error) {
-	c.t.Helper()
+	c.T().Helper()
 	if err != nil {
-		c.t.Fatal(err)
+		c.T().Fatal(err)
 	}
 }
 
 func (c *behindCluster) openGoodNodes() {
 	links := wan.New(wan.Shape{RoundTrip: 40 * time.Millisecond})
-	c.t.Cleanup(links.Close)
-	for i, p := range c.nodes {
+	c.T().Cleanup(links.Close)
+	for i, p := range c.Nodes() {
 		if p != c.bad {
 			c.must(links.Add(p.ID, strings.TrimPrefix(c.advertised[i], "http://"), strings.TrimPrefix(p.URL, "http://")))
 		}
@@ -182,13 +183,13 @@ func (c *behindCluster) openGoodNodes() {
 
 // startTicks counts the key "tick" up from 1 until stop is called or the test ends.
 func (c *behindCluster) startTicks() (stop func()) {
-	return repeat(c.t, func(ctx context.Context) {
+	return repeat(c.T(), func(ctx context.Context) {
 		// A write is not canceled, because its outcome would be unknown.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), harness.RequestTimeout)
 		defer cancel()
 		next := c.tick.Load() + 1
-		if _, _, err := c.good.Put(ctx, "tick", Put{Value: fmt.Append(nil, next)}); err != nil {
-			c.t.Errorf("tick %d: %v", next, err)
+		if _, _, err := c.good.Put(ctx, "tick", harness.Put{Value: fmt.Append(nil, next)}); err != nil {
+			c.T().Errorf("tick %d: %v", next, err)
 			return
 		}
 		c.tick.Store(next)
@@ -197,8 +198,8 @@ func (c *behindCluster) startTicks() (stop func()) {
 
 // waitUnready waits until /readyz of the bad node fails with the given text.
 func (c *behindCluster) waitUnready(text string) {
-	c.t.Helper()
-	clienttest.WaitFor(c.t, "the bad node to report: "+text, func() error {
+	c.T().Helper()
+	clienttest.WaitFor(c.T(), "the bad node to report: "+text, func() error {
 		if ready, why := c.bad.Ready(context.Background()); ready || !strings.Contains(why, text) {
 			return errors.New(why)
 		}
@@ -218,9 +219,9 @@ func (c *behindCluster) fillDisk() {
 }
 
 func (c *behindCluster) exec(sql string) {
-	c.t.Helper()
-	patient := &Client{URL: c.good.URL, HTTP: c.good.HTTP, Header: http.Header{"Kiss-Statement-Timeout": {"600000"}}}
-	_, err := patient.Do(c.t.Context(), http.MethodPost, "/v1/sql/exec", map[string]string{"sql": sql}, nil)
+	c.T().Helper()
+	patient := &harness.Client{URL: c.good.URL, HTTP: c.good.HTTP, Header: http.Header{"Kiss-Statement-Timeout": {"600000"}}}
+	_, err := patient.Do(c.T().Context(), http.MethodPost, "/v1/sql/exec", map[string]string{"sql": sql}, nil)
 	c.must(err)
 }
 
@@ -233,16 +234,16 @@ func (c *behindCluster) runLongStatement() {
 }
 
 func (c *behindCluster) waitStale() {
-	c.t.Helper()
-	clienttest.WaitFor(c.t, "the bad node to be stale", func() error { return c.bad.checkStale(requestContext(c.t)) })
+	c.T().Helper()
+	clienttest.WaitFor(c.T(), "the bad node to be stale", func() error { return checkStale(harness.RequestContext(c.T()), c.bad) })
 }
 
 // alterRow changes a row in the database file of the bad node.
 func (c *behindCluster) alterRow() {
 	c.exec("CREATE TABLE planted AS SELECT 0 AS n")
-	_, _, err := c.bad.List(requestContext(c.t), map[string][]string{"consistency": {"linearizable"}})
+	_, _, err := c.bad.List(harness.RequestContext(c.T()), map[string][]string{"consistency": {"linearizable"}})
 	c.must(err)
-	c.bad.stop()
+	c.bad.Stop()
 	db, err := sqlite3.OpenFlags(filepath.Join(c.bad.Dir, "sqlite", "rustkiss.db"), sqlite3.OPEN_READWRITE)
 	c.must(err)
 	c.must(errors.Join(db.Exec("UPDATE planted SET n = 1000"), db.Close()))
@@ -257,7 +258,7 @@ func (c *behindCluster) halt() {
 }
 
 func (c *behindCluster) remove() {
-	_, err := c.good.Do(requestContext(c.t), http.MethodDelete, "/v1/cluster/members/"+c.bad.ID, nil, nil)
+	_, err := c.good.Do(harness.RequestContext(c.T()), http.MethodDelete, "/v1/cluster/members/"+c.bad.ID, nil, nil)
 	c.must(err)
 	c.waitUnready("")
 }

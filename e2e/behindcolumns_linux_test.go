@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -94,7 +95,7 @@ func (c *cell) checkErrorsAndOrder() error {
 
 // columns holds the cells of one row.
 type columns struct {
-	proxies []*Client
+	proxies []*harness.Client
 
 	mu    sync.Mutex
 	cells map[string]*cell
@@ -220,7 +221,7 @@ func (c *columns) startGo(t *testing.T, url string) {
 func (c *columns) startScript(t *testing.T, name, interpreter string, args ...string) {
 	reports := map[string]func(string){"reader": c.add(name+"/reader", clientReader), "stream": c.add(name+"/stream", clientStream)}
 	cmd := scriptCommand(t, interpreter, args...)
-	cmd.Stderr = newTail(t)
+	cmd.Stderr = harness.NewLog(t)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -244,7 +245,7 @@ func dispatch(t *testing.T, reports map[string]func(string), line string) {
 }
 
 // startPlain starts a reader, a writer and a stream that use a proxy without a client library.
-func (c *columns) startPlain(t *testing.T, proxy string, p *Client, cluster *behindCluster) {
+func (c *columns) startPlain(t *testing.T, proxy string, p *harness.Client, cluster *behindCluster) {
 	read := c.add(proxy+"/reader", proxiedRequest)
 	repeat(t, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, plainTimeout)
@@ -257,7 +258,7 @@ func (c *columns) startPlain(t *testing.T, proxy string, p *Client, cluster *beh
 		ctx, cancel := context.WithTimeout(ctx, plainTimeout)
 		defer cancel()
 		tick := fmt.Append(nil, cluster.tick.Load())
-		_, _, err := p.Put(ctx, proxy, Put{Value: tick})
+		_, _, err := p.Put(ctx, proxy, harness.Put{Value: tick})
 		written(valueOrError(tick, err))
 	})
 	followed := c.add(proxy+"/stream", proxiedStream)
@@ -270,7 +271,7 @@ func (c *columns) startPlain(t *testing.T, proxy string, p *Client, cluster *beh
 		defer stream.Close()
 		for event, err := stream.Next(); err == nil; event, err = stream.Next() {
 			position = max(position, event.ID)
-			var change struct{ Data Item }
+			var change struct{ Data harness.Item }
 			if json.Unmarshal(event.Data, &change) == nil && change.Data.Key == "tick" {
 				followed(string(change.Data.Value))
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // askBench is a cluster of three nodes with a provider of embeddings, and documents with -keys paragraphs.
 type askBench struct {
-	*Processes
+	*harness.Processes
 	db          *client.Client
 	pages       client.Documents
 	texts       *corpus.Generator
@@ -61,10 +62,10 @@ func failOn(b *testing.B, err error) {
 
 func startAskBench(b *testing.B) *askBench {
 	a := &askBench{texts: corpus.NewGenerator()}
-	a.provider, a.providerURL = serveProvider(b, askDimensions)
-	a.Processes = StartProcesses(b, 3, "--embed-url", a.providerURL)
-	b.Cleanup(a.end)
-	db, err := client.Open(client.Config{Endpoints: a.urls()})
+	a.provider, a.providerURL = harness.ServeProvider(b, askDimensions)
+	a.Processes = harness.StartProcesses(b, 3, "--embed-url", a.providerURL)
+	b.Cleanup(a.KillAll)
+	db, err := client.Open(client.Config{Endpoints: a.URLs()})
 	failOn(b, err)
 	b.Cleanup(db.Close)
 	a.db, a.pages = db, db.Documents("pages")
@@ -186,13 +187,13 @@ func (a *askBench) extraMemory(b *testing.B) (heap, resident int64, err error) {
 			Parts map[string]int64 `json:"memory_parts"`
 		}
 	}
-	_, err = a.nodes[0].Do(b.Context(), http.MethodGet, "/v1/cluster", nil, &cluster)
+	_, err = a.Nodes()[0].Do(b.Context(), http.MethodGet, "/v1/cluster", nil, &cluster)
 	for _, member := range cluster.Members {
 		if len(member.Parts) == 0 {
 			continue
 		}
-		p := a.nodes[slices.IndexFunc(a.nodes, func(p *Process) bool { return p.ID == member.ID })]
-		extra := procCounter(p.cmd.Process.Pid, "status", "RssAnon") << 10
+		p := a.Nodes()[slices.IndexFunc(a.Nodes(), func(p *harness.Process) bool { return p.ID == member.ID })]
+		extra := harness.ProcCounter(p.PID(), "status", "RssAnon") << 10
 		for part, size := range member.Parts {
 			if part != "other" {
 				extra -= size
@@ -207,7 +208,7 @@ func (a *askBench) extraMemory(b *testing.B) (heap, resident int64, err error) {
 func (a *askBench) question(b *testing.B) {
 	db := a.db.At(a.Leader().URL)
 	passages := a.indexedPassages(b)
-	provider := NewClient(a.providerURL)
+	provider := harness.NewClient(a.providerURL)
 	defer provider.Close()
 	var asks, searches, embeddings samples
 	for i := range 200 {
@@ -241,7 +242,7 @@ func (a *askBench) question(b *testing.B) {
 
 // indexedPassages waits until all nodes have indexed the vectors of the passages, and returns their collection.
 func (a *askBench) indexedPassages(b *testing.B) (name string) {
-	for _, p := range a.nodes {
+	for _, p := range a.Nodes() {
 		for ; ; time.Sleep(100 * time.Millisecond) {
 			all, err := a.db.At(p.URL).Collections(b.Context())
 			failOn(b, err)
@@ -274,7 +275,7 @@ func (a *askBench) write(b *testing.B) {
 
 // edit lengthens one sentence after the other in a page of the manual, and counts the passages that are embedded again.
 func (a *askBench) edit(b *testing.B) {
-	page, err := os.ReadFile("../docs/SQL.md")
+	page, err := os.ReadFile(harness.Path("docs/SQL.md"))
 	failOn(b, err)
 	sentences := strings.Split(string(page), ". ")
 	store := func() float64 {

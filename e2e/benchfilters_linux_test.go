@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -55,7 +56,7 @@ func (s *slowRequests) manyUpdates() {
 func (s *slowRequests) heavyUpdate() {
 	update := map[string]any{"filter": json.RawMessage(heavyFilter()), "unset": "a"}
 	_, err := s.leader.Do(s.b.Context(), http.MethodPost, "/v1/doc/arrays/update", update, nil)
-	if f := (*Failure)(nil); !errors.As(err, &f) || f.Code != "invalid_argument" {
+	if f := (*harness.Failure)(nil); !errors.As(err, &f) || f.Code != "invalid_argument" {
 		s.b.Fatalf("the update was not refused: %v", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/bench"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // These benchmarks are for docs/BENCHMARKS.md, and e2e/benchmarks runs them. Their size
@@ -64,14 +65,14 @@ func indexVectors(b *testing.B, cfg bench.Config) {
 
 // startForBenchmark starts a cluster of n nodes. The cleanup of a test cluster normally compares the data of
 // all nodes. This cluster skips that comparison, because it would take too long.
-func startForBenchmark(b *testing.B, n int) *Processes {
-	c := StartProcesses(b, n, "--sqlite-enabled")
-	b.Cleanup(c.end)
+func startForBenchmark(b *testing.B, n int) *harness.Processes {
+	c := harness.StartProcesses(b, n, "--sqlite-enabled")
+	b.Cleanup(c.KillAll)
 	return c
 }
 
 func BenchmarkSQL(b *testing.B) {
-	urls := startForBenchmark(b, 3).urls()
+	urls := startForBenchmark(b, 3).URLs()
 	selects := benchConfig(bench.OpSQLSelect, 64, urls...)
 	selects.To = bench.ToAll
 	tx := benchConfig(bench.OpTx, 1, urls...)
@@ -82,7 +83,7 @@ func BenchmarkSQL(b *testing.B) {
 }
 
 func BenchmarkStreams(b *testing.B) {
-	urls := startForBenchmark(b, 1).urls()
+	urls := startForBenchmark(b, 1).URLs()
 	for _, streams := range []int{1, 500} {
 		cfg := benchConfig(bench.OpStream, streams, urls...)
 		cfg.Rate = 200
@@ -98,7 +99,7 @@ func BenchmarkVectors(b *testing.B) {
 		b.Skip("KISSVDB_VECTOR_DATA is not set")
 	}
 	one := startForBenchmark(b, 1)
-	cfg := benchConfig(bench.OpSearch, 8, one.urls()...)
+	cfg := benchConfig(bench.OpSearch, 8, one.URLs()...)
 	cfg.Vectors.Data = filepath.Join(dir, "glove100")
 	indexVectors(b, cfg)
 	cfg.Vectors.SkipLoad = true
@@ -106,9 +107,9 @@ func BenchmarkVectors(b *testing.B) {
 	for _, cfg.Vectors.Selectivity = range []float64{0.1, 0.01} {
 		benchLoad(b, fmt.Sprint("filter=", cfg.Vectors.Selectivity), cfg)
 	}
-	one.end()
+	one.KillAll()
 
-	cfg.Op, cfg.Endpoints = bench.OpIngest, startForBenchmark(b, 3).urls()
+	cfg.Op, cfg.Endpoints = bench.OpIngest, startForBenchmark(b, 3).URLs()
 	benchLoad(b, "write", cfg)
 }
 
@@ -117,33 +118,33 @@ func BenchmarkVectors(b *testing.B) {
 // buffers are not counted.
 func BenchmarkMemory(b *testing.B) {
 	const batch = 100
-	value := map[string]string{"d": randomText(256 - len(`{"d":""}`))}
+	value := map[string]string{"d": harness.RandomText(256 - len(`{"d":""}`))}
 	for _, kind := range []struct {
 		name    string
 		items   int
-		prepare func(m *Member, id string) operation
+		prepare func(m *harness.Member, id string) operation
 	}{
-		{"keys", 2 * *keys, func(_ *Member, id string) operation {
+		{"keys", 2 * *keys, func(_ *harness.Member, id string) operation {
 			return operation{"op": "state.put", "key": id, "value": value}
 		}},
-		{"documents", 2 * *keys, func(_ *Member, id string) operation {
+		{"documents", 2 * *keys, func(_ *harness.Member, id string) operation {
 			return operation{"op": "doc.put", "collection": "c", "id": id, "doc": value}
 		}},
-		{"vectors", 2 * *keys, func(_ *Member, id string) operation {
+		{"vectors", 2 * *keys, func(_ *harness.Member, id string) operation {
 			return operation{"op": "vector.upsert", "collection": "c", "id": id, "vector": embedding()}
 		}},
-		{"collections", *keys / 50, func(m *Member, id string) operation {
-			m.post("/v1/vector/"+id, map[string]any{"dim": 2, "metric": "dot"})
+		{"collections", *keys / 50, func(m *harness.Member, id string) operation {
+			post(m, "/v1/vector/"+id, map[string]any{"dim": 2, "metric": "dot"})
 			return operation{"op": "vector.upsert", "collection": id, "id": id, "vector": []int{1, 2}}
 		}},
 	} {
 		b.Run(kind.name, func(b *testing.B) {
-			c := Start(b, 1)
+			c := harness.Start(b, 1)
 			m := c.Leader()
 			// Stop the node at the end, so that the cluster's cleanup, which compares all running nodes,
 			// does not read its whole event stream.
 			defer m.Stop()
-			m.post("/v1/vector/c", map[string]any{"dim": backupDim, "metric": "dot"})
+			post(m, "/v1/vector/c", map[string]any{"dim": backupDim, "metric": "dot"})
 			var resident [2]int64
 			for half := range resident {
 				for first := 0; first < kind.items; first += batch {
@@ -151,10 +152,10 @@ func BenchmarkMemory(b *testing.B) {
 					for i := first; i < min(first+batch, kind.items); i++ {
 						operations = append(operations, kind.prepare(m, fmt.Sprintf("item-%d-%08d", half, i)))
 					}
-					m.post("/v1/tx", map[string]any{"operations": operations})
+					post(m, "/v1/tx", map[string]any{"operations": operations})
 				}
-				c.wait("the index", func() error {
-					if d := m.describe("c"); d.Unindexed > 0 {
+				c.WaitFor("the index", func() error {
+					if d := m.Describe("c"); d.Unindexed > 0 {
 						return fmt.Errorf("%+v", d)
 					}
 					return nil
@@ -162,7 +163,7 @@ func BenchmarkMemory(b *testing.B) {
 				debug.FreeOSMemory()
 				// It takes a second garbage collection to empty the sync.Pools.
 				debug.FreeOSMemory()
-				resident[half] = procCounter(os.Getpid(), "status", "RssAnon") << 10
+				resident[half] = harness.ProcCounter(os.Getpid(), "status", "RssAnon") << 10
 			}
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(float64(resident[1]-resident[0])/float64(kind.items), "B/item")
@@ -183,24 +184,24 @@ func embedding() []float32 {
 	return v
 }
 
-func (m *Member) post(path string, body any) {
-	m.cluster.t.Helper()
-	_, err := m.Do(m.cluster.t.Context(), http.MethodPost, path, body, nil)
-	m.cluster.must(err)
+func post(m *harness.Member, path string, body any) {
+	m.T().Helper()
+	_, err := m.Do(m.T().Context(), http.MethodPost, path, body, nil)
+	m.Must(err)
 }
 
 // BenchmarkRecovery measures the ways in which a node gets its data back.
 func BenchmarkRecovery(b *testing.B) {
 	c := startForBenchmark(b, 1)
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	d := fillKeysAndRows(b, p)
 	vectors := benchConfig(bench.OpSearch, 8, p.URL)
 	vectors.Keys /= 5
 	indexVectors(b, vectors)
-	p.awaitSnapshot()
+	awaitSnapshot(p)
 
 	backups, restored := filepath.Join(d.dir, "backups"), filepath.Join(d.dir, "restored")
-	replica := c.addReplica("n2")
+	replica := c.AddReplica("n2")
 	// step runs a sub-benchmark that calls reset() and then measures how long do() takes.
 	step := func(name string, reset func() error, do func(), bytes func() int64) {
 		b.Run(name, func(b *testing.B) {
@@ -218,8 +219,8 @@ func BenchmarkRecovery(b *testing.B) {
 		func() { d.run("backup", backups+"/") }, func() int64 { return dirSize(backups) })
 	step("restore", func() error { return os.RemoveAll(restored) },
 		func() { d.run("restore", backups, "--data-dir", restored) }, func() int64 { return dirSize(restored) })
-	step("start", func() error { p.Kill(); return nil }, p.startUntilRead, p.bytesWritten)
-	step("copy", replica.wipe, replica.startUntilRead, replica.bytesWritten)
+	step("start", func() error { p.Kill(); return nil }, func() { startUntilRead(p) }, func() int64 { return bytesWritten(p) })
+	step("copy", replica.Wipe, func() { startUntilRead(replica) }, func() int64 { return bytesWritten(replica) })
 }
 
-func (p *Process) bytesWritten() int64 { return procCounter(p.cmd.Process.Pid, "io", "write_bytes") }
+func bytesWritten(p *harness.Process) int64 { return harness.ProcCounter(p.PID(), "io", "write_bytes") }

@@ -18,11 +18,12 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // benchClient returns a Go client of a cluster.
-func benchClient(b *testing.B, nodes *Processes, key string) *client.Client {
-	c, err := client.Open(client.Config{Endpoints: nodes.urls(), APIKey: key})
+func benchClient(b *testing.B, nodes *harness.Processes, key string) *client.Client {
+	c, err := client.Open(client.Config{Endpoints: nodes.URLs(), APIKey: key})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -89,7 +90,7 @@ func commitEach(ctx context.Context, c *client.Client, n int, add func(tx *clien
 // measures puts to random keys. All requests go through the Go client.
 func BenchmarkContention(b *testing.B) {
 	c := benchClient(b, startForBenchmark(b, 3), "")
-	value := randomText(256)
+	value := harness.RandomText(256)
 	benchCalls(b, "put", 64, func(ctx context.Context) (client.Item, error) {
 		return c.Put(ctx, fmt.Sprint("key:", rand.IntN(*keys)), value)
 	})
@@ -209,8 +210,8 @@ func BenchmarkLeases(b *testing.B) {
 // the whole collection, and the other has a rule that selects a tenth of it. Both get the same results.
 func BenchmarkRules(b *testing.B) {
 	const key, owners = "0123456789abcdef0123456789abcdef", 10
-	nodes := startKeyed(b, key)
-	b.Cleanup(nodes.end)
+	nodes := harness.StartKeyed(b, key)
+	b.Cleanup(nodes.KillAll)
 	texts := corpus.NewGenerator()
 	if err := commitEach(b.Context(), benchClient(b, nodes, key), *keys, func(tx *client.Tx, i int) {
 		tx.PutDocument("notes", fmt.Sprint(i), map[string]any{"owner": i % owners, "topic": i / owners % 100, "text": texts.Text(i)})
@@ -234,7 +235,7 @@ func BenchmarkRules(b *testing.B) {
 	}
 	compare := func(name string, read func(context.Context, client.Documents) (any, error)) {
 		// Warm up, so that each node builds its indexes.
-		for range 2 * len(nodes.nodes) {
+		for range 2 * len(nodes.Nodes()) {
 			if _, err := read(b.Context(), whole); err != nil {
 				b.Fatal(err)
 			}

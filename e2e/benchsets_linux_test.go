@@ -8,21 +8,23 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/sets"
 )
 
 // BenchmarkSets compares a node's processor time for a call of a set and for the same statement in a token.
 func BenchmarkSets(b *testing.B) {
-	nodes := newProcesses(b, 1, "--sqlite-enabled", "--api-key", setsAPIKey)
-	p := nodes.nodes[0]
-	p.Key = setsAPIKey
-	nodes.start()
-	b.Cleanup(nodes.end)
+	nodes := harness.NewProcesses(b, 1, "--sqlite-enabled", "--api-key", harness.APIKey)
+	p := nodes.Nodes()[0]
+	p.Key = harness.APIKey
+	nodes.Start()
+	b.Cleanup(nodes.KillAll)
 	texts := map[string]string{
 		"row":    "SELECT id, body FROM notes WHERE id = :id AND owner = :_me",
 		"list":   "SELECT id, body FROM notes WHERE owner = :_me AND id >= :id ORDER BY id LIMIT 20",
 		"insert": "INSERT INTO notes (owner, body) VALUES (:_me, :id)",
 	}
-	script := createSetTable + `CREATE TABLE notes (id INTEGER PRIMARY KEY, owner INTEGER, body TEXT);
+	script := sets.CreateTable + `CREATE TABLE notes (id INTEGER PRIMARY KEY, owner INTEGER, body TEXT);
 		CREATE INDEX by_owner ON notes (owner);
 		INSERT INTO notes SELECT value, value % 100, hex(randomblob(20)) FROM generate_series(1, 10000);`
 	for name, text := range texts {
@@ -36,8 +38,8 @@ func BenchmarkSets(b *testing.B) {
 	for _, call := range []struct{ name, route string }{{"row", "query"}, {"list", "query"}, {"insert", "exec"}} {
 		b.Run(call.name, func(b *testing.B) {
 			listed := map[string]string{call.name: texts[call.name]}
-			token := callCost{token: signSQLClaim(b, access.SQLClaim{Statements: listed, Params: params})}
-			set := callCost{token: signSQLClaim(b, access.SQLClaim{Set: "app", Params: params})}
+			token := callCost{token: sets.Token(b, access.SQLClaim{Statements: listed, Params: params})}
+			set := callCost{token: sets.Token(b, access.SQLClaim{Set: "app", Params: params})}
 			// Short turns expose both kinds to the same changes in the speed of the machine.
 			const turns = 10
 			for range turns {
@@ -62,11 +64,11 @@ func (c *callCost) microseconds() float64 {
 }
 
 // measure lets 16 clients call a statement for the duration d.
-func (c *callCost) measure(b *testing.B, p *Process, route, name string, d time.Duration) {
+func (c *callCost) measure(b *testing.B, p *harness.Process, route, name string, d time.Duration) {
 	user := *p.Client
 	user.Key = c.token
 	body := map[string]any{"sql": "CALL " + name, "params": map[string]int{"id": 507}}
-	before, end := p.cpuTime(), time.Now().Add(d)
+	before, end := cpuTime(p), time.Now().Add(d)
 	var clients sync.WaitGroup
 	for range 16 {
 		clients.Go(func() {
@@ -79,5 +81,5 @@ func (c *callCost) measure(b *testing.B, p *Process, route, name string, d time.
 		})
 	}
 	clients.Wait()
-	c.cpu += p.cpuTime() - before
+	c.cpu += cpuTime(p) - before
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var (
@@ -94,7 +95,7 @@ func BenchmarkText(b *testing.B) {
 	measure("fts5", t.peer(b, "fts5", textCache(b)), 10)
 
 	p := t.node(b)
-	p.awaitSnapshot()
+	awaitSnapshot(p)
 	t.awaitAnswer(p, g.Question(-1))
 	measure("kissvdb", t.ranker(p), perRun)
 	b.Run("index", func(b *testing.B) {
@@ -103,14 +104,14 @@ func BenchmarkText(b *testing.B) {
 			size += len(t.text(i))
 		}
 		b.ReportMetric(0, "ns/op")
-		b.ReportMetric(metricValue(b, p, `kissvdb_cache_bytes{cache="indexes"}`)/float64(size), "B/B")
+		b.ReportMetric(harness.MetricValue(b, p, `kissvdb_cache_bytes{cache="indexes"}`)/float64(size), "B/B")
 	})
 	b.Run("restart", func(b *testing.B) { t.restart(b, p, g.Question(-1)) })
 }
 
 // restart kills and restarts the node, and measures the time until it answers its first search. Meanwhile a
 // client overwrites the stored texts, and the highest latency of these writes is reported too.
-func (t texts) restart(b *testing.B, p *Process, question string) {
+func (t texts) restart(b *testing.B, p *harness.Process, question string) {
 	p.Kill()
 	ctx, stop := context.WithCancel(b.Context())
 	var (
@@ -126,7 +127,7 @@ func (t texts) restart(b *testing.B, p *Process, question string) {
 			_, err := p.Do(b.Context(), http.MethodPut, "/v1/doc/texts/"+textID(i), map[string]string{"text": t.text(i)}, nil)
 			return err
 		}
-		if poll(ctx, func() error { return put(0) }) != nil {
+		if harness.Poll(ctx, func() error { return put(0) }) != nil {
 			// The measurement ended before the first write succeeded.
 			return
 		}
@@ -185,8 +186,8 @@ func BenchmarkRanking(b *testing.B) {
 func textID(i int) string { return fmt.Sprintf("%08d", i) }
 
 // node starts a node and imports the texts.
-func (t texts) node(b *testing.B) *Process {
-	p := startForBenchmark(b, 1).nodes[0]
+func (t texts) node(b *testing.B) *harness.Process {
+	p := startForBenchmark(b, 1).Nodes()[0]
 	d := &backupData{t: b, dir: b.TempDir(), node: p}
 	d.load("doc/texts", "texts.jsonl", func(w io.Writer) {
 		for i := range t.count {
@@ -197,7 +198,7 @@ func (t texts) node(b *testing.B) *Process {
 }
 
 // search returns the numbers of the 10 best texts on a node.
-func (t texts) search(p *Process, question string) (ranking []int, _ error) {
+func (t texts) search(p *harness.Process, question string) (ranking []int, _ error) {
 	request := map[string]any{"text": question, "limit": 10}
 	if t.language != "" {
 		request["language"] = t.language
@@ -205,7 +206,7 @@ func (t texts) search(p *Process, question string) (ranking []int, _ error) {
 	var response struct {
 		Hits []struct{ ID string }
 	}
-	if _, err := p.Do(p.t.Context(), http.MethodPost, "/v1/doc/texts/search", request, &response); err != nil {
+	if _, err := p.Do(p.T().Context(), http.MethodPost, "/v1/doc/texts/search", request, &response); err != nil {
 		return nil, err
 	}
 	for _, hit := range response.Hits {
@@ -218,11 +219,11 @@ func (t texts) search(p *Process, question string) (ranking []int, _ error) {
 	return ranking, nil
 }
 
-func (t texts) awaitAnswer(p *Process, question string) {
-	p.await("answer", func() error {
+func (t texts) awaitAnswer(p *harness.Process, question string) {
+	p.Await("answer", func() error {
 		ranking, err := t.search(p, question)
 		if err == nil && len(ranking) < 10 {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return err
 	})
@@ -230,9 +231,9 @@ func (t texts) awaitAnswer(p *Process, question string) {
 
 // ranker returns a ranker that sends the questions to p one at a time. If the node uses more than one core,
 // its CPU time is reported instead of the elapsed time.
-func (t texts) ranker(p *Process) ranker {
+func (t texts) ranker(p *harness.Process) ranker {
 	return func(b *testing.B, questions []string) (rankings [][]int, _ time.Duration) {
-		start, used := time.Now(), p.cpuTime()
+		start, used := time.Now(), cpuTime(p)
 		for _, question := range questions {
 			ranking, err := t.search(p, question)
 			if err != nil {
@@ -240,7 +241,7 @@ func (t texts) ranker(p *Process) ranker {
 			}
 			rankings = append(rankings, ranking)
 		}
-		return rankings, max(time.Since(start), p.cpuTime()-used)
+		return rankings, max(time.Since(start), cpuTime(p)-used)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/openid/openidtest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // BenchmarkUsers measures how the node's processor time for a call depends on the number of active users.
@@ -22,7 +23,7 @@ func BenchmarkUsers(b *testing.B) {
 	own := func(subject string) string {
 		claims := access.Claims{SQL: access.SQLClaim{Set: "app"}, Rate: access.Rate{Requests: 1000}}
 		claims.Subject, claims.ExpiresAt = subject, jwt.NewNumericDate(time.Now().Add(time.Hour))
-		token, err := access.Sign(exampleKey, claims)
+		token, err := access.Sign(harness.APIKey, claims)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -40,22 +41,22 @@ func BenchmarkUsers(b *testing.B) {
 			b.Run(algorithm+"/"+name, func(b *testing.B) {
 				node := startWithUsers(b, provider.URL, len(tokens))
 				callInTurn(b, node, active, len(tokens))
-				before, calls := node.cpuTime(), 4*len(tokens)
+				before, calls := cpuTime(node), 4*len(tokens)
 				callInTurn(b, node, active, calls)
 				b.ReportMetric(0, "ns/op")
-				b.ReportMetric(float64((node.cpuTime()-before).Microseconds())/float64(calls), "cpu-us")
+				b.ReportMetric(float64((cpuTime(node)-before).Microseconds())/float64(calls), "cpu-us")
 			})
 		}
 	}
 }
 
 // startWithUsers starts a node that accepts the tokens of issuer, and has a table of users.
-func startWithUsers(b *testing.B, issuer string, users int) *Process {
-	c := StartProcesses(b, 1, "--sqlite-enabled", "--api-key", exampleKey, "--oidc-sql-set", "app",
+func startWithUsers(b *testing.B, issuer string, users int) *harness.Process {
+	c := harness.StartProcesses(b, 1, "--sqlite-enabled", "--api-key", harness.APIKey, "--oidc-sql-set", "app",
 		"--oidc-issuer", issuer, "--oidc-audience", openidtest.Audience, "--oidc-rate", `{"requests":1000}`)
-	b.Cleanup(c.end)
-	node := c.nodes[0]
-	node.Key = exampleKey
+	b.Cleanup(c.KillAll)
+	node := c.Nodes()[0]
+	node.Key = harness.APIKey
 	for _, sql := range []string{
 		"CREATE TABLE users (id TEXT PRIMARY KEY, name TEXT)",
 		fmt.Sprintf("WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT %d) INSERT INTO users SELECT i, 'Ann' FROM n", users),
@@ -70,7 +71,7 @@ func startWithUsers(b *testing.B, issuer string, users int) *Process {
 }
 
 // callInTurn makes the given number of calls over 16 connections, each call with the next of the tokens.
-func callInTurn(b *testing.B, node *Process, tokens []string, calls int) {
+func callInTurn(b *testing.B, node *harness.Process, tokens []string, calls int) {
 	var made atomic.Int64
 	var callers errgroup.Group
 	for range 16 {

@@ -10,14 +10,15 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // slowRequests measures how much an expensive request, such as a large UPDATE, delays other clients. It sends
 // such requests to the leader of a cluster, and measures the latency of concurrent puts.
 type slowRequests struct {
 	b       *testing.B
-	nodes   []*Process
-	leader  *Process
+	nodes   []*harness.Process
+	leader  *harness.Process
 	filling time.Duration // the duration of the slowest call of fill
 	puts    atomic.Uint64 // the number of calls of put
 	// foreign counts the events in the cluster's stream, excluding the events that slowRequests.put has
@@ -31,7 +32,7 @@ type slowRequests struct {
 // BenchmarkBeside reports the highest latency of a put while a slow request runs.
 func BenchmarkBeside(b *testing.B) {
 	c := startForBenchmark(b, 3)
-	s := &slowRequests{b: b, nodes: c.nodes, leader: c.Leader()}
+	s := &slowRequests{b: b, nodes: c.Nodes(), leader: c.Leader()}
 	run := func(name string, prepare, load func()) {
 		b.Run(name, func(b *testing.B) {
 			s.b = b
@@ -79,7 +80,7 @@ func BenchmarkBeside(b *testing.B) {
 	}, func() {
 		clienttest.WaitFor(s.b, "the expiry", func() error {
 			if s.foreign.Load() < expired {
-				return errNotYet
+				return harness.ErrNotYet
 			}
 			return nil
 		})
@@ -132,7 +133,7 @@ func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
 
 // put writes the key "probe" through the node p. It then updates and returns s.foreign, which is the number
 // of events so far that were not caused by this method.
-func (s *slowRequests) put(p *Process) uint64 {
+func (s *slowRequests) put(p *harness.Process) uint64 {
 	_, offset, err := p.Set(s.b.Context(), "probe", "1")
 	if err != nil {
 		s.b.Error(err)
@@ -159,8 +160,8 @@ func (s *slowRequests) begin() (id string) {
 
 // runaway runs an endless SQL statement, which the node must abort.
 func (s *slowRequests) runaway() {
-	_, err := s.leader.exec(s.b, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t (value) SELECT max(i) FROM n")
-	if f := (*Failure)(nil); !errors.As(err, &f) || f.Code != "sqlite_error" {
+	_, err := s.leader.Exec(s.b, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t (value) SELECT max(i) FROM n")
+	if f := (*harness.Failure)(nil); !errors.As(err, &f) || f.Code != "sqlite_error" {
 		s.b.Fatalf("the statement was not interrupted: %v", err)
 	}
 }
@@ -169,7 +170,7 @@ func (s *slowRequests) runaway() {
 // never expire.
 func (s *slowRequests) fill(prefix string, n int, due time.Time) {
 	const batch = 250
-	start, text := time.Now(), randomText(170)
+	start, text := time.Now(), harness.RandomText(170)
 	for first := 0; first < n; first += batch {
 		var puts []map[string]any
 		for i := first; i < min(first+batch, n); i++ {

@@ -13,13 +13,15 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 // browsers lists the functions that show a page in each browser until t ends. The browser accepts the
 // certificates of the proxies at the trusted URLs.
 var browsers = map[string]func(t *testing.T, page string, trusted ...string){
 	"firefox":  openInFirefox,
-	"chromium": func(t *testing.T, page string, _ ...string) { startChromium(t).open(page) },
+	"chromium": func(t *testing.T, page string, _ ...string) { browser.Start(t).Open(page) },
 }
 
 // reportingPage runs a script, which can call report to send a line to the test. The lines arrive in order.
@@ -98,19 +100,19 @@ func TestBrowsers(t *testing.T) {
 	}
 }
 
-func setKey(t *testing.T, p *Process, key string) {
+func setKey(t *testing.T, p *harness.Process, key string) {
 	t.Helper()
-	if _, _, err := p.Set(requestContext(t), key, "v"); err != nil {
+	if _, _, err := p.Set(harness.RequestContext(t), key, "v"); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // testSinceNow lets a plain EventSource without progress=1 reconnect to another node.
 func testSinceNow(t *testing.T, browser string) {
-	c := StartProcesses(t, 3)
+	c := harness.StartProcesses(t, 3)
 	leader, followers := c.Roles()
 	setKey(t, followers[0], "before")
-	var upstream atomic.Pointer[Process]
+	var upstream atomic.Pointer[harness.Process]
 	upstream.Store(followers[0])
 	var requests atomic.Int64
 	switched := make(chan struct{})
@@ -121,7 +123,7 @@ func testSinceNow(t *testing.T, browser string) {
 			case <-r.Context().Done():
 			}
 		}
-		proxyTo(&upstream).ServeHTTP(w, r)
+		harness.ProxyTo(&upstream).ServeHTTP(w, r)
 	}))
 	t.Cleanup(proxy.Close)
 	page := openScript(t, browser, fmt.Sprintf(`
@@ -141,7 +143,7 @@ func testSinceNow(t *testing.T, browser string) {
 
 // testManualEventSource runs the script of docs/STREAM.md against a node that restarts twice.
 func testManualEventSource(t *testing.T, browser string) {
-	manual, err := os.ReadFile("../docs/STREAM.md")
+	manual, err := os.ReadFile(harness.Path("docs/STREAM.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +151,7 @@ func testManualEventSource(t *testing.T, browser string) {
 	if block == nil {
 		t.Fatal("the manual has no script")
 	}
-	c := StartProcesses(t, 3)
+	c := harness.StartProcesses(t, 3)
 	leader, followers := c.Roles()
 	node := followers[0]
 	setKey(t, node, "job:before")
@@ -169,7 +171,7 @@ func testManualEventSource(t *testing.T, browser string) {
 	page.wait(t, "hello", "seen")
 	var keys, refusals []string
 	for _, key := range []string{"job:1", "job:2"} {
-		node.stop()
+		node.Stop()
 		setKey(t, leader, key)
 		keys, refusals = append(keys, key), append(refusals, "refused")
 		page.wait(t, "source", refusals...)

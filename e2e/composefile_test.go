@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // TestComposeBuildsOnce checks that only the service that starts first builds the image, and that the other services
@@ -15,7 +17,7 @@ func TestComposeBuildsOnce(t *testing.T) {
 	var file struct {
 		Services map[string]map[string]any `yaml:"services"`
 	}
-	if err := yaml.Unmarshal([]byte(readPage(t, "docker-compose.yml")), &file); err != nil {
+	if err := yaml.Unmarshal([]byte(harness.ReadFile(t, "docker-compose.yml")), &file); err != nil {
 		t.Fatal(err)
 	}
 	first := file.Services["certs"]
@@ -42,7 +44,7 @@ func TestComposeSettings(t *testing.T) {
 		"API_KEY.*|RUST_LOG|AWS_.*|OTEL_.*",
 	}, "|") + ")$")
 	var settings []string
-	for _, cell := range regexp.MustCompile("(?m)^\\| `[^|]+").FindAllString(readPage(t, "docs/SETTINGS.md"), -1) {
+	for _, cell := range regexp.MustCompile("(?m)^\\| `[^|]+").FindAllString(harness.ReadFile(t, "docs/SETTINGS.md"), -1) {
 		settings = append(settings, regexp.MustCompile(`[A-Z_0-9]+`).FindAllString(cell, -1)...)
 	}
 	if len(settings) < 50 {
@@ -51,7 +53,7 @@ func TestComposeSettings(t *testing.T) {
 	var file struct {
 		Services map[string]struct{ Environment map[string]*string } `yaml:"services"`
 	}
-	if err := yaml.Unmarshal([]byte(readPage(t, "docker-compose.yml")), &file); err != nil {
+	if err := yaml.Unmarshal([]byte(harness.ReadFile(t, "docker-compose.yml")), &file); err != nil {
 		t.Fatal(err)
 	}
 	for _, node := range []string{"n1", "n2", "n3"} {

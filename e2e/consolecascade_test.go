@@ -1,16 +1,18 @@
 package e2e
 
-import "strings"
+import (
+	"strings"
+)
 
 // expectEffects waits for a dialog that lists exactly these effects of foreign keys.
 func (p console) expectEffects(effects ...string) {
-	p.t.Helper()
-	p.expect("[...document.querySelectorAll('dialog .effects li')].map(item => item.textContent).join()", strings.Join(effects, ","))
+	p.T().Helper()
+	p.Expect("[...document.querySelectorAll('dialog .effects li')].map(item => item.textContent).join()", strings.Join(effects, ","))
 }
 
 // cascadingDelete deletes a row whose cascade has several levels, a cycle, and rows that two paths reach.
 func (p console) cascadingDelete() {
-	p.t.Helper()
+	p.T().Helper()
 	const sizes = `SELECT count(*) FROM teams UNION ALL SELECT count(*) FROM projects
 		UNION ALL SELECT count(*) FROM tasks UNION ALL SELECT count(reviewer) FROM tasks`
 	p.exec(`CREATE TABLE teams(id INTEGER PRIMARY KEY, parent REFERENCES teams ON DELETE CASCADE);
@@ -32,12 +34,12 @@ func (p console) cascadingDelete() {
 		"tasks.reviewer (ON DELETE SET NULL) Rows to change: 1",
 		"teams (ON DELETE CASCADE) Rows to delete: 1",
 		"tasks (ON DELETE CASCADE) Rows to delete: 500")
-	p.expect("document.querySelector('dialog .names').textContent", "archive")
+	p.Expect("document.querySelector('dialog .names').textContent", "archive")
 
 	// The confirmation does not cover a row that the dialog has not counted.
 	p.exec("INSERT INTO reached VALUES (2)")
 	p.click("Delete")
-	p.wait(".editor .error", "the number of affected rows has changed")
+	p.WaitForText(".editor .error", "the number of affected rows has changed")
 	p.holds(sizes, "3 3 502 502")
 	p.confirm("Delete", "reached (ON DELETE CASCADE) Rows to delete: 1")
 	p.holds(sizes, "1 1 2 1")
@@ -45,7 +47,7 @@ func (p console) cascadingDelete() {
 
 // cascadingUpdate changes a referenced key. Edits that run no action must not ask.
 func (p console) cascadingUpdate() {
-	p.t.Helper()
+	p.T().Helper()
 	const stored = "SELECT country FROM cities UNION ALL SELECT count(country) FROM shops"
 	p.exec(`CREATE TABLE countries(code TEXT COLLATE NOCASE PRIMARY KEY, name TEXT);
 		CREATE TABLE cities(id INTEGER PRIMARY KEY, country TEXT UNIQUE REFERENCES countries ON UPDATE CASCADE,
@@ -69,12 +71,12 @@ func (p console) cascadingUpdate() {
 		"shops.country (ON UPDATE SET NULL) Rows to change: 2",
 		"sites.slug (ON UPDATE CASCADE) Rows to change: ≤ 1")
 	p.click("Cancel")
-	p.wait("body:not(:has(dialog))", "")
+	p.WaitForText("body:not(:has(dialog))", "")
 	p.click("Save")
-	p.wait("dialog .effects", "")
+	p.WaitForText("dialog .effects", "")
 	p.exec("INSERT INTO shops VALUES ('pe', NULL)")
 	p.click("Save")
-	p.wait(".editor .error", "the number of affected rows has changed")
+	p.WaitForText(".editor .error", "the number of affected rows has changed")
 	p.holds(stored, "pe 3")
 	p.confirm("Save", "Rows to change: 3")
 	p.settled()
@@ -83,7 +85,7 @@ func (p console) cascadingUpdate() {
 
 // uncountedDelete deletes a row that more foreign keys reference than one query can follow.
 func (p console) uncountedDelete() {
-	p.t.Helper()
+	p.T().Helper()
 	keys := strings.Repeat(", FOREIGN KEY (hub) REFERENCES hubs ON DELETE CASCADE", 500)
 	p.exec("CREATE TABLE hubs(id INTEGER PRIMARY KEY); INSERT INTO hubs VALUES (1); CREATE TABLE spokes(hub" + keys + ")")
 	p.openTable("hubs")
@@ -96,11 +98,11 @@ func (p console) uncountedDelete() {
 // costlyCascade updates and deletes a row although counting its cascade makes each write exceed the limit on work.
 // The page simulates that refusal, because reaching the limit takes seconds on every node.
 func (p console) costlyCascade() {
-	p.t.Helper()
+	p.T().Helper()
 	p.exec(`CREATE TABLE firms(id INTEGER PRIMARY KEY); INSERT INTO firms VALUES (1);
 		CREATE TABLE plants(firm REFERENCES firms ON UPDATE CASCADE ON DELETE CASCADE); INSERT INTO plants VALUES (1)`)
 	p.openTable("firms")
-	p.eval(`{
+	p.Eval(`{
 		const send = fetch;
 		const refusal = {error: 'sqlite_error', sqlite_code: 'SQLITE_INTERRUPT', message: 'takes too long'};
 		window.fetch = async (url, request) => {
@@ -112,10 +114,10 @@ func (p console) costlyCascade() {
 	confirmTwice := func(label string) {
 		p.click(label)
 		for _, count := range []string{": 1", ": ?"} {
-			p.wait("dialog .effects", count)
+			p.WaitForText("dialog .effects", count)
 			p.click(label)
 		}
-		p.wait("body:not(:has(dialog))", "")
+		p.WaitForText("body:not(:has(dialog))", "")
 	}
 	p.openRow(1)
 	p.set("id", "2")

@@ -5,17 +5,20 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 // TestConsoleFilters checks that the console lists and deletes only what matches the filter that it shows.
 func TestConsoleFilters(t *testing.T) {
 	t.Parallel()
-	c := startKeyed(t, consoleKey)
-	p := console{startChromium(t).open(c.nodes[0].URL + "/"), c.nodes[0]}
-	p.wait("dialog input", "")
-	p.write(consoleKey)
-	p.press("Enter")
-	p.wait(".role", "leader")
+	c := harness.StartKeyed(t, consoleKey)
+	p := console{browser.Start(t).Open(c.Nodes()[0].URL + "/"), c.Nodes()[0]}
+	p.WaitForText("dialog input", "")
+	p.Type(consoleKey)
+	p.Press("Enter")
+	p.WaitForText(".role", "leader")
 	p.filterVectors()
 	p.hybridSearch()
 	p.filterDocuments()
@@ -23,25 +26,25 @@ func TestConsoleFilters(t *testing.T) {
 	p.conditionsThroughArrays()
 	p.typedValues()
 	p.largeConditions()
-	p.check(c.nodes)
+	p.check(c.Nodes())
 }
 
 // change replaces the text of an input field, and moves the focus away from it.
 func (p console) change(selector, text string) {
-	p.t.Helper()
+	p.T().Helper()
 	p.fill(selector, text)
-	p.eval("document.activeElement.blur()")
+	p.Eval("document.activeElement.blur()")
 }
 
 // tick clicks a checkbox.
 func (p console) tick(selector string) {
-	p.t.Helper()
-	p.eval(fmt.Sprintf("document.querySelector(%q).click()", selector))
+	p.T().Helper()
+	p.Eval(fmt.Sprintf("document.querySelector(%q).click()", selector))
 }
 
 // putDocuments stores documents with the ids 0, 1 and so on.
 func (p console) putDocuments(collection string, docs ...string) {
-	p.t.Helper()
+	p.T().Helper()
 	var puts []any
 	for i, doc := range docs {
 		puts = append(puts, map[string]any{"key": fmt.Sprint("doc:", collection, ":", i), "value": json.RawMessage(doc)})
@@ -51,18 +54,18 @@ func (p console) putDocuments(collection string, docs ...string) {
 
 // refusesFilters checks that malformed filters list nothing.
 func (p console) refusesFilters(selector string) {
-	p.t.Helper()
+	p.T().Helper()
 	for _, filter := range []string{"null", "7", "[]", `{tenant: "a"}`} {
 		p.change(selector, filter)
-		p.wait(".rows .error", "The filter")
-		p.expect(names, "")
+		p.WaitForText(".rows .error", "The filter")
+		p.Expect(names, "")
 	}
 }
 
 // filterVectors checks that the filter still applies after a vector search is cleared, and that deleting
 // all listed vectors, which span two pages, deletes only those that match the filter.
 func (p console) filterVectors() {
-	p.t.Helper()
+	p.T().Helper()
 	p.post("/v1/vector/chunks", map[string]any{"dim": 2, "metric": "cosine"})
 	items := []any{
 		map[string]any{"id": "near", "vector": []int{1, 0}, "meta": map[string]any{"tenant": "b", "text": "pumps"}},
@@ -73,59 +76,59 @@ func (p console) filterVectors() {
 	}
 	p.post("/v1/vector/chunks/upsert_batch", map[string]any{"items": items})
 	p.open("vectors?collection=chunks")
-	p.wait(".count", "Vectors: 122")
+	p.WaitForText(".count", "Vectors: 122")
 	p.fill("[name=what]", "a1")
 	p.change("[name=filter]", `{"tenant":"a"}`)
-	p.wait(".hits .facts", "10 of the 10 best")
+	p.WaitForText(".hits .facts", "10 of the 10 best")
 	p.fill("[name=what]", "")
-	p.wait(".count", "Matches: 120")
-	p.eval("document.querySelector('.rows .end')?.scrollIntoView()")
-	p.wait(".rows tr:nth-child(120) .name", "a99")
+	p.WaitForText(".count", "Matches: 120")
+	p.Eval("document.querySelector('.rows .end')?.scrollIntoView()")
+	p.WaitForText(".rows tr:nth-child(120) .name", "a99")
 	p.tick(".rows thead input")
 	p.click("Delete selected")
 	p.click("Delete")
-	p.wait(".rows", "Nothing found")
+	p.WaitForText(".rows", "Nothing found")
 	p.refusesFilters("[name=filter]")
 	p.change("[name=filter]", "")
-	p.expect(names, "far,near")
+	p.Expect(names, "far,near")
 }
 
 // hybridSearch checks that the hits of a combined vector and text search are updated as soon as the syntax
 // option or the text weight changes, without submitting the form.
 func (p console) hybridSearch() {
-	p.t.Helper()
+	p.T().Helper()
 	const inTextRanking = "[...document.querySelectorAll('td.text-score')].map(cell => cell.textContent > 0).join()"
 	p.change("[name=what]", "near")
-	p.expect(names, "near,far")
+	p.Expect(names, "near,far")
 	p.change("[name=text]", "error -4711")
-	p.expect(inTextRanking, "false,false")
+	p.Expect(inTextRanking, "false,false")
 	p.tick("[name=syntax]")
-	p.expect(names, "far,near")
-	p.expect(inTextRanking, "true,false")
-	p.wait(".hybrid tr:nth-child(2) .vector-score", "1.0000")
+	p.Expect(names, "far,near")
+	p.Expect(inTextRanking, "true,false")
+	p.WaitForText(".hybrid tr:nth-child(2) .vector-score", "1.0000")
 	p.change("[name=text_weight]", "")
-	p.wait(".rows .error", "from 0 to 1")
+	p.WaitForText(".rows .error", "from 0 to 1")
 	p.change("[name=text_weight]", "0.01")
-	p.expect(names, "near,far")
-	p.reload()
-	p.expect(inTextRanking, "false,true")
+	p.Expect(names, "near,far")
+	p.Reload()
+	p.Expect(inTextRanking, "false,true")
 	p.change("[name=what]", "")
-	p.expect(names, "far")
+	p.Expect(names, "far")
 }
 
 // filterDocuments checks that the listed rows and the exports match the filter form.
 func (p console) filterDocuments() {
-	p.t.Helper()
+	p.T().Helper()
 	p.putDocuments("notes", `{"tenant":"a","n":1}`, `{"tenant":"a","n":2}`, `{"tenant":"b","n":2,"text":"error -4711"}`)
 	p.open("documents?collection=notes&text=error+-4711")
-	p.wait(".count", "Matches: 0")
+	p.WaitForText(".count", "Matches: 0")
 	p.tick("[name=syntax]")
-	p.expect(names, "2")
+	p.Expect(names, "2")
 
 	p.open("documents?collection=notes")
 	p.refusesFilters(".filter .code")
 	p.click("Export")
-	p.wait("#notices .error", "The filter")
+	p.WaitForText("#notices .error", "The filter")
 
 	// The page has a text field for a JSON filter, and a form for conditions. A condition from the form
 	// applies in addition to the JSON filter. Entering a new JSON filter clears the form.
@@ -133,29 +136,29 @@ func (p console) filterDocuments() {
 	p.click("Add a condition")
 	p.change(".conditions input", "n")
 	p.change(".conditions input:nth-of-type(2)", "2")
-	p.expect(names, "1")
+	p.Expect(names, "1")
 	p.change(".filter .code", `{"tenant":"a"}`)
-	p.expect(names, "0,1")
-	p.wait(".conditions:empty", "")
+	p.Expect(names, "0,1")
+	p.WaitForText(".conditions:empty", "")
 
 	// A document disappears from the table when it no longer matches the filter after an edit.
 	p.click("1")
-	p.wait(".editor .facts", "Revision 1")
+	p.WaitForText(".editor .facts", "Revision 1")
 	p.fill(".editor textarea", `{"tenant":"b"}`)
 	p.click("Save")
-	p.expect(names, "0")
+	p.Expect(names, "0")
 
 	// The export contains the selected documents as they are displayed, even if they have changed since.
 	p.tick(".rows thead input")
 	p.putDocuments("notes", `{"tenant":"b"}`)
-	p.do("", "Browser.setDownloadBehavior", map[string]any{"behavior": "deny"}, nil)
+	p.DenyDownloads()
 	p.click("Export selected")
-	p.wait("#notices", "Exported: 1")
+	p.WaitForText("#notices", "Exported: 1")
 }
 
 // facetsThroughArrays checks that a click on any value of a facet finds as many documents as the facet has counted.
 func (p console) facetsThroughArrays() {
-	p.t.Helper()
+	p.T().Helper()
 	p.putDocuments("shapes",
 		`{"a":{"b":{"c":"Ann"}}}`,
 		`{"a":[{"b":{"c":"Ann"}},{"b":{"c":"Bob"}}]}`,
@@ -175,14 +178,14 @@ func (p console) facetsThroughArrays() {
 	} {
 		p.open("documents?collection=shapes&facets=" + facet.path)
 		p.click(facet.button)
-		p.expect(names, facet.want)
+		p.Expect(names, facet.want)
 	}
 }
 
 // conditionsThroughArrays checks that each operator of the filter form finds the right documents when the
 // field's path passes through arrays. It uses the documents that facetsThroughArrays has stored.
 func (p console) conditionsThroughArrays() {
-	p.t.Helper()
+	p.T().Helper()
 	p.open("documents?collection=shapes")
 	p.click("Add a condition")
 	p.change(".conditions input", "a.b.c")
@@ -194,15 +197,15 @@ func (p console) conditionsThroughArrays() {
 		{"$in", "7", "2"},
 		{"$text", "bob", "1,4"},
 	} {
-		p.eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
+		p.Eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
 		p.change(".conditions input:nth-of-type(2)", condition.value)
-		p.expect(names, condition.want)
+		p.Expect(names, condition.want)
 	}
 }
 
 // typedValues checks that conditions and the search box find the documents that show the typed text.
 func (p console) typedValues() {
-	p.t.Helper()
+	p.T().Helper()
 	p.putDocuments("novels",
 		`{"id":"1","title":"Harry Potter","isbn":"9780439785969"}`,
 		`{"id":1,"title":["Potter"],"isbn":9780439785969}`,
@@ -221,10 +224,10 @@ func (p console) typedValues() {
 		{"$id", "$exists", "true", "0,1,2,3"},
 		{"a.b.c.d.e.f.g.h", "$eq", "1", "3"},
 	} {
-		p.eval(fmt.Sprintf("document.querySelector('.conditions input').value = %q", condition.field))
-		p.eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
+		p.Eval(fmt.Sprintf("document.querySelector('.conditions input').value = %q", condition.field))
+		p.Eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
 		p.change(".conditions input:nth-of-type(2)", condition.value)
-		p.expect(names, condition.want)
+		p.Expect(names, condition.want)
 	}
 	for _, search := range []struct{ params, want, count string }{
 		{"text=0", "0,2", "2"},
@@ -232,14 +235,14 @@ func (p console) typedValues() {
 		{`text=0&filter={"id":2}`, "2", "1"},
 	} {
 		p.open("documents?collection=novels&" + search.params)
-		p.expect(names, search.want)
-		p.wait(".count", "Matches: "+search.count)
+		p.Expect(names, search.want)
+		p.WaitForText(".count", "Matches: "+search.count)
 	}
 }
 
 // largeConditions checks the conditions that fit in a filter only if each value has one reading.
 func (p console) largeConditions() {
-	p.t.Helper()
+	p.T().Helper()
 	var numbers []string
 	for i := range 300 {
 		numbers = append(numbers, fmt.Sprint(i))
@@ -256,10 +259,10 @@ func (p console) largeConditions() {
 		{"lines", "$contains", words, "2", "true"},
 		{"n", "$in", strings.Join(numbers[:255], ","), "3", "false"},
 	} {
-		p.eval(fmt.Sprintf("document.querySelector('.conditions input').value = %q", condition.field))
-		p.eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
+		p.Eval(fmt.Sprintf("document.querySelector('.conditions input').value = %q", condition.field))
+		p.Eval(fmt.Sprintf("document.querySelector('.conditions select').value = %q", condition.operator))
 		p.change(".conditions input:nth-of-type(2)", condition.value)
-		p.expect(names, condition.want)
-		p.expect("String(document.querySelector('.filter .news').checkVisibility())", condition.note)
+		p.Expect(names, condition.want)
+		p.Expect("String(document.querySelector('.filter .news').checkVisibility())", condition.note)
 	}
 }

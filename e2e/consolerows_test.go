@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net/url"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 var tableEditor = flag.Bool("table-editor", false, "run the slow test of the console's table editor")
@@ -15,9 +18,9 @@ func TestConsoleRows(t *testing.T) {
 		t.Skip("needs -table-editor")
 	}
 	t.Parallel()
-	c := StartProcesses(t, 3, "--sqlite-enabled")
+	c := harness.StartProcesses(t, 3, "--sqlite-enabled")
 	leader, followers := c.Roles()
-	p := console{startChromium(t).open(followers[0].URL + "/"), leader}
+	p := console{browser.Start(t).Open(followers[0].URL + "/"), leader}
 	p.browseRows()
 	p.filterRows()
 	p.filterMixedTypes()
@@ -38,7 +41,7 @@ func TestConsoleRows(t *testing.T) {
 	p.lostResponse()
 	p.liveRows()
 	p.killDuringSave(followers[0])
-	p.check(c.nodes)
+	p.check(c.Nodes())
 }
 
 // cells is a JavaScript expression that lists the cells of a column of the open table, counted from 0.
@@ -47,16 +50,16 @@ func cells(column int) string {
 }
 
 func (p console) openTable(name string) {
-	p.t.Helper()
+	p.T().Helper()
 	p.open("sql?table=" + url.QueryEscape(name))
-	p.wait(".rows[aria-busy=false]", "")
+	p.WaitForText(".rows[aria-busy=false]", "")
 }
 
 // choose picks an option of a menu.
 func (p console) choose(selector, value string) {
-	p.t.Helper()
-	p.wait(selector+":enabled", "")
-	p.eval(fmt.Sprintf(`{
+	p.T().Helper()
+	p.WaitForText(selector+":enabled", "")
+	p.Eval(fmt.Sprintf(`{
 		const menu = document.querySelector(%q);
 		menu.value = %q;
 		for (const type of ['input', 'change']) menu.dispatchEvent(new Event(type, {bubbles: true}));
@@ -65,7 +68,7 @@ func (p console) choose(selector, value string) {
 
 // browseRows pages and sorts a table, opens a long cell, and follows a foreign key.
 func (p console) browseRows() {
-	p.t.Helper()
+	p.T().Helper()
 	p.exec(`CREATE TABLE shelves(room TEXT, number INT, label, PRIMARY KEY (number DESC, room)) WITHOUT ROWID;
 		INSERT INTO shelves VALUES ('a', 1, '7'), ('b', 1, 7), ('007', 2, NULL), ('7', 2, x'00ff'), ('5%', 3, '');
 		CREATE TABLE books(id INTEGER PRIMARY KEY, "1" TEXT, room, shelf, FOREIGN KEY (shelf, room) REFERENCES Shelves);
@@ -74,34 +77,34 @@ func (p console) browseRows() {
 		UPDATE books SET "1" = 'a' || replace(hex(zeroblob(500)), '0', 'ñ') WHERE id = 2;
 		CREATE TABLE gone(a); CREATE VIEW broken AS SELECT a FROM gone; DROP TABLE gone`)
 	p.open("sql")
-	p.wait(".sql summary", "broken")
+	p.WaitForText(".sql summary", "broken")
 	p.tick("[data-name=broken] summary")
-	p.wait("[data-name=broken] .error", "no such table")
+	p.WaitForText("[data-name=broken] .error", "no such table")
 	p.exec("DROP VIEW broken") // SQLite renames no column while a view is broken.
 	p.tick("[data-name=books] a")
-	p.wait(".count", "Rows 1–50")
-	p.wait(".cell", "ññ…")
+	p.WaitForText(".count", "Rows 1–50")
+	p.WaitForText(".cell", "ññ…")
 	p.tick(`tr:nth-child(2) [data-field="1"]`)
-	p.expect("document.activeElement.value?.length", "1001")
+	p.Expect("document.activeElement.value?.length", "1001")
 	p.click("Next page")
-	p.expect(cells(0), "51,52")
-	p.wait("[title='Next page']:disabled", "")
+	p.Expect(cells(0), "51,52")
+	p.WaitForText("[title='Next page']:disabled", "")
 	p.click("1TEXT")
-	p.expect(cells(0)+".slice(0, 6)", "52,51,")
+	p.Expect(cells(0)+".slice(0, 6)", "52,51,")
 	p.click("1TEXT")
-	p.expect(cells(0)+".slice(0, 6)", "2,1,3,")
+	p.Expect(cells(0)+".slice(0, 6)", "2,1,3,")
 	p.click("Indexes")
-	p.wait("dialog", "CREATE INDEX by_room ON books(room)")
+	p.WaitForText("dialog", "CREATE INDEX by_room ON books(room)")
 	p.click("Close")
 	p.tick(".rows .reference")
-	p.expect(cells(0), "b")
+	p.Expect(cells(0), "b")
 }
 
 // rowCondition is a condition on the open table, with the first cells of the rows that match it.
 type rowCondition struct{ column, operator, value, want string }
 
 func (p console) tryConditions(conditions []rowCondition) {
-	p.t.Helper()
+	p.T().Helper()
 	p.click("Add a condition")
 	for _, condition := range conditions {
 		p.choose("[aria-label=Column]", condition.column)
@@ -109,8 +112,8 @@ func (p console) tryConditions(conditions []rowCondition) {
 		if condition.value != "" {
 			p.change(".conditions input", condition.value)
 		}
-		p.wait(".rows[aria-busy=false]:not(:has(.error))", "")
-		p.expect(cells(0), condition.want)
+		p.WaitForText(".rows[aria-busy=false]:not(:has(.error))", "")
+		p.Expect(cells(0), condition.want)
 	}
 }
 
@@ -122,7 +125,7 @@ const pagePlan = `import('./console/session.js').then(async ({session}) => {
 
 // filterMixedTypes filters columns whose affinity differs from the storage class of their values.
 func (p console) filterMixedTypes() {
-	p.t.Helper()
+	p.T().Helper()
 	p.exec(`CREATE TABLE checks(id INTEGER PRIMARY KEY, ok BOOLEAN, at TIMESTAMP, n INT);
 		INSERT INTO checks VALUES (1, true, '2021-05-01 10:00', 9), (2, false, '2031-01-01', 10),
 			(3, 'true', NULL, 'n/a'), (4, NULL, x'00', '')`)
@@ -139,16 +142,16 @@ func (p console) filterMixedTypes() {
 		{"id", "<", "two", ""},
 		{"id", "<", "2", "1"},
 	})
-	p.expect(pagePlan, "SEARCH t USING INTEGER PRIMARY KEY (rowid<?)")
+	p.Expect(pagePlan, "SEARCH t USING INTEGER PRIMARY KEY (rowid<?)")
 }
 
 // filterRows uses the table that browseRows has created.
 func (p console) filterRows() {
-	p.t.Helper()
+	p.T().Helper()
 	p.openTable("shelves")
-	p.expect(cells(0), "5%,007,7,a,b")
+	p.Expect(cells(0), "5%,007,7,a,b")
 	// The statement of the page must follow the index of the key, or a large table would open slowly.
-	p.expect(pagePlan, "SCAN t")
+	p.Expect(pagePlan, "SCAN t")
 	p.tryConditions([]rowCondition{
 		{"room", "=", "007", "007"},
 		{"room", "=", "' OR 1 --", ""},
@@ -161,55 +164,55 @@ func (p console) filterRows() {
 		{"label", "empty", "", "5%"},
 	})
 	p.exec("UPDATE shelves SET label = '' WHERE room = 'a'")
-	p.wait(".pager .live[hidden]", "")
+	p.WaitForText(".pager .live[hidden]", "")
 	p.click("Refresh")
-	p.expect(cells(0), "5%,a")
+	p.Expect(cells(0), "5%,a")
 }
 
 // readOnlyRows opens the kinds of tables whose rows cannot be changed safely. The view never ends, so it
 // opens only if the console reads no more than a page.
 func (p console) readOnlyRows() {
-	p.t.Helper()
+	p.T().Helper()
 	p.exec(`CREATE VIEW endless AS WITH RECURSIVE n(a) AS (VALUES (1) UNION ALL SELECT a + 1 FROM n) SELECT a FROM n;
 		CREATE VIRTUAL TABLE words USING fts5(a); INSERT INTO words VALUES (1), (2);
 		CREATE TABLE shadowed(a, rowid, _rowid_, OID); INSERT INTO shadowed VALUES (1, 0, 0, 0), (2, 0, 0, 0)`)
 	for _, table := range []string{"endless", "words", "words_content", "shadowed"} {
 		p.openTable(table)
 		p.openRow(2)
-		p.expect("document.querySelector('.field textarea:read-only')?.value", "2")
-		p.wait(".editor footer[hidden]", "")
-		p.wait(".tools:not(:has(.primary))", "")
+		p.Expect("document.querySelector('.field textarea:read-only')?.value", "2")
+		p.WaitForText(".editor footer[hidden]", "")
+		p.WaitForText(".tools:not(:has(.primary))", "")
 	}
 }
 
 // movedRows opens rows of a view after an insert has shifted them. The form must not show a neighbor.
 func (p console) movedRows() {
-	p.t.Helper()
+	p.T().Helper()
 	p.exec(`CREATE TABLE log(line); INSERT INTO log VALUES (hex(zeroblob(100))), ('short');
 		CREATE VIEW recent AS SELECT line FROM log ORDER BY rowid DESC`)
 	p.openTable("recent")
 	p.openRow(2)
-	p.expect(fieldValue("line")+".length", "200")
+	p.Expect(fieldValue("line")+".length", "200")
 	p.exec("INSERT INTO log VALUES ('latest')")
 	p.openRow(1)
-	p.expect(fieldValue("line"), "short")
+	p.Expect(fieldValue("line"), "short")
 	p.tick(".rows tr:nth-child(2) .name")
-	p.wait(".editor .error", "changed or moved")
+	p.WaitForText(".editor .error", "changed or moved")
 }
 
 // liveRows checks that the page follows changes of rows and columns, keeps the edits of an open form, and
 // closes its connection while the tab is hidden.
 func (p console) liveRows() {
-	p.t.Helper()
+	p.T().Helper()
 	p.exec("CREATE TABLE scores(id INTEGER PRIMARY KEY, name TEXT); INSERT INTO scores VALUES (2, 'b'), (3, 'c')")
 	p.openTable("scores")
-	p.wait(".pager .live:not([hidden])", "")
+	p.WaitForText(".pager .live:not([hidden])", "")
 	p.openRow(1)
 	p.set("name", "typ")
 	p.exec("INSERT INTO scores VALUES (1, 'a'); UPDATE scores SET name = 'B' WHERE id = 2; DELETE FROM scores WHERE id = 3")
-	p.expect(cells(1), "a,B")
-	p.write("ed")
-	p.expect(fieldValue("name"), "typed")
+	p.Expect(cells(1), "a,B")
+	p.Type("ed")
+	p.Expect(fieldValue("name"), "typed")
 
 	// All nodes count, because the page leaves a node that is slow to answer.
 	const connections = `import('./console/session.js').then(async ({MEMBERS}) => {
@@ -220,39 +223,39 @@ func (p console) liveRows() {
 		}
 		return sum;
 	})`
-	p.expect(connections, "1")
-	p.setWindow("minimized")
-	p.expect(connections, "0")
+	p.Expect(connections, "1")
+	p.SetWindow("minimized")
+	p.Expect(connections, "0")
 	p.exec("DELETE FROM scores WHERE id = 1")
-	p.setWindow("normal")
-	p.expect(cells(1), "B")
-	p.expect(connections, "1")
+	p.SetWindow("normal")
+	p.Expect(cells(1), "B")
+	p.Expect(connections, "1")
 
 	p.exec("ALTER TABLE scores ADD points DEFAULT 10")
-	p.expect(cells(2), "10")
-	p.expect(fieldValue("name"), "typed")
+	p.Expect(cells(2), "10")
+	p.Expect(fieldValue("name"), "typed")
 	p.exec("ALTER TABLE scores RENAME name TO player")
-	p.wait(".stranded", "typed")
+	p.WaitForText(".stranded", "typed")
 	p.set("points", "11")
 	p.exec("ALTER TABLE scores RENAME id TO number")
-	p.wait(".editor .error", "no such column")
-	p.expect("[...document.querySelectorAll('.stranded code')].map(edit => edit.textContent).join()", "11,typed")
+	p.WaitForText(".editor .error", "no such column")
+	p.Expect("[...document.querySelectorAll('.stranded code')].map(edit => edit.textContent).join()", "11,typed")
 	p.exec("ALTER TABLE scores RENAME number TO id")
 	p.discard()
 	p.exec("DROP TABLE scores")
-	p.wait(".view .error", "There is no table scores")
+	p.WaitForText(".view .error", "There is no table scores")
 }
 
 // TestConsoleTurnedOff checks that the views of disabled modules name the setting and offer no actions.
 func TestConsoleTurnedOff(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 1, "--docstore-enabled=false")
-	p := console{tab: startChromium(t).open(c.nodes[0].URL + "/")}
-	p.wait(".role", "leader")
+	c := harness.StartProcesses(t, 1, "--docstore-enabled=false")
+	p := console{Page: browser.Start(t).Open(c.Nodes()[0].URL + "/")}
+	p.WaitForText(".role", "leader")
 	for view, setting := range map[string]string{"sql": "SQLITE_ENABLED", "sql?table=t": "SQLITE_ENABLED", "documents": "DOCSTORE_ENABLED"} {
 		p.open(view)
-		p.wait(".first-step", setting+"=1")
-		p.wait("main:not(:has(button))", "")
+		p.WaitForText(".first-step", setting+"=1")
+		p.WaitForText("main:not(:has(button))", "")
 	}
-	p.check(c.nodes)
+	p.check(c.Nodes())
 }

@@ -6,11 +6,13 @@ import (
 	"strings"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // search searches documents, narrows the hits by a facet, and pages through them.
 func (p console) search() {
-	p.t.Helper()
+	p.T().Helper()
 	put := func(id string, doc map[string]any) map[string]any {
 		return map[string]any{"key": "doc:shop:" + id, "value": doc}
 	}
@@ -22,66 +24,66 @@ func (p console) search() {
 	}
 	p.post("/v1/state/batch_put", map[string]any{"operations": puts})
 	p.open("documents?collection=shop")
-	p.wait(".count", "Documents: 121")
-	p.wait(".rows .name", "000")
+	p.WaitForText(".count", "Documents: 121")
+	p.WaitForText(".rows .name", "000")
 
 	p.fill(".search [name=text]", `"lamps"`)
-	p.wait(".count", "Matches: 0")
+	p.WaitForText(".count", "Matches: 0")
 	p.fill(".search [name=text]", "which lamps")
-	p.eval("{ const select = document.querySelector('.search select'); select.value = 'english'; select.dispatchEvent(new Event('change')); }")
-	p.wait(".count", "Matches: 121")
-	p.wait(".rows tr:nth-child(100) mark", "lamp")
-	p.eval("document.querySelector('.rows .end')?.scrollIntoView()")
-	p.wait(".rows tr:nth-child(121) .name", "117")
+	p.Eval("{ const select = document.querySelector('.search select'); select.value = 'english'; select.dispatchEvent(new Event('change')); }")
+	p.WaitForText(".count", "Matches: 121")
+	p.WaitForText(".rows tr:nth-child(100) mark", "lamp")
+	p.Eval("document.querySelector('.rows .end')?.scrollIntoView()")
+	p.WaitForText(".rows tr:nth-child(121) .name", "117")
 
 	p.click(hostile + "1")
-	p.wait(".rows tr:only-child .name", "odd")
-	if got := p.eval("document.querySelector('.hit .title').innerHTML"); got != "𝄞 &lt;b&gt;<mark>lamp</mark>&lt;/b&gt;" {
-		p.t.Errorf("the snippet is %s", got)
+	p.WaitForText(".rows tr:only-child .name", "odd")
+	if got := p.Eval("document.querySelector('.hit .title').innerHTML"); got != "𝄞 &lt;b&gt;<mark>lamp</mark>&lt;/b&gt;" {
+		p.T().Errorf("the snippet is %s", got)
 	}
 	p.fill(".search [name=text]", "desk")
-	p.wait(".rows", "No documents match")
+	p.WaitForText(".rows", "No documents match")
 	p.click(hostile + "0")
-	p.wait(".count", "Matches: 120")
+	p.WaitForText(".count", "Matches: 120")
 	p.click("wood60")
-	p.wait(".count", "Matches: 60")
-	p.expect("[...document.querySelectorAll('.facets [role=group]')].map(facet => facet.ariaLabel).sort().join()", "rooms,tags")
+	p.WaitForText(".count", "Matches: 60")
+	p.Expect("[...document.querySelectorAll('.facets [role=group]')].map(facet => facet.ariaLabel).sort().join()", "rooms,tags")
 	p.typeAndSort()
 
-	spec, err := openapi3.NewLoader().LoadFromFile("../api/openapi.yaml")
+	spec, err := openapi3.NewLoader().LoadFromFile(harness.Path("api/openapi.yaml"))
 	if err != nil {
-		p.t.Fatal(err)
+		p.T().Fatal(err)
 	}
-	offered := strings.Fields(p.eval("[...document.querySelectorAll('.search option')].map(option => option.value).join(' ')"))
+	offered := strings.Fields(p.Eval("[...document.querySelectorAll('.search option')].map(option => option.value).join(' ')"))
 	slices.Sort(offered)
 	known := slices.DeleteFunc(spec.Components.Schemas["Language"].Value.Enum, func(name any) bool { return name == nil })
 	if fmt.Sprint(offered) != fmt.Sprint(known) {
-		p.t.Errorf("the languages are %v, want %v", offered, known)
+		p.T().Errorf("the languages are %v, want %v", offered, known)
 	}
 }
 
 // typeAndSort searches for an unfinished word, sorts the hits, and filters them by a field whose value is an
 // array.
 func (p console) typeAndSort() {
-	p.t.Helper()
+	p.T().Helper()
 	p.click("wood60")
 	p.fill(".search [name=text]", "stu")
-	p.wait(".count", "Matches: 40")
-	p.wait(".rows tr:first-child .hit .title", "size 0")
-	p.wait(".rows tr:first-child .snippet mark", "study")
+	p.WaitForText(".count", "Matches: 40")
+	p.WaitForText(".rows tr:first-child .hit .title", "size 0")
+	p.WaitForText(".rows tr:first-child .snippet mark", "study")
 	change := func(selector, value string) {
-		p.t.Helper()
-		p.eval(fmt.Sprintf("{ const e = document.querySelector(%q); e.value = %q; e.dispatchEvent(new Event('change')); }", selector, value))
+		p.T().Helper()
+		p.Eval(fmt.Sprintf("{ const e = document.querySelector(%q); e.value = %q; e.dispatchEvent(new Event('change')); }", selector, value))
 	}
 	change("[name=sort]", "-$id")
-	p.wait(".rows tr:first-child .name", "117")
+	p.WaitForText(".rows tr:first-child .name", "117")
 
 	p.fill(".search [name=text]", "lam")
 	change(".filter .code", `{"rooms":"attic"}`)
-	p.wait(".rows .empty", `{"rooms":{"$contains":"attic"}}`)
+	p.WaitForText(".rows .empty", `{"rooms":{"$contains":"attic"}}`)
 	change(".filter .code", "")
 	p.click("Add a condition")
 	change(".conditions input", "rooms")
 	change(".conditions input:nth-of-type(2)", "attic")
-	p.wait(".count", "Matches: 80")
+	p.WaitForText(".count", "Matches: 80")
 }

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // BenchmarkPut measures the resources that a put uses on all three nodes, while 1, 64 or 256
@@ -24,7 +26,7 @@ import (
 //	go test ./e2e -run '^$' -bench Put -benchtime 10000x
 func BenchmarkPut(b *testing.B) {
 	for _, clients := range []int{1, 64, 256} {
-		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) { benchmarkPut(b, StartProcesses(b, 3), clients) })
+		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) { benchmarkPut(b, harness.StartProcesses(b, 3), clients) })
 	}
 }
 
@@ -34,18 +36,18 @@ func BenchmarkPut(b *testing.B) {
 //	go test ./e2e -run '^$' -bench ContinuousBackup -benchtime 200000x
 func BenchmarkContinuousBackup(b *testing.B) {
 	backups := b.TempDir()
-	c := StartProcesses(b, 3, "--backup-to", backups)
+	c := harness.StartProcesses(b, 3, "--backup-to", backups)
 	leader := c.Leader()
-	leader.await("full backup", func() error {
+	leader.Await("full backup", func() error {
 		if found, _ := filepath.Glob(filepath.Join(backups, "backups", "*.json")); len(found) == 0 {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	benchmarkPut(b, c, 64)
-	leader.await("backup of all puts", func() error {
+	leader.Await("backup of all puts", func() error {
 		began := time.Now()
-		err := exec.Command(leader.args[0], "restore", backups, "--data-dir", b.TempDir(), "--to", strconv.Itoa(b.N)).Run()
+		err := exec.Command(leader.Program(), "restore", backups, "--data-dir", b.TempDir(), "--to", strconv.Itoa(b.N)).Run()
 		b.ReportMetric(float64(b.N)/time.Since(began).Seconds(), "restored/s")
 		return err
 	})
@@ -55,18 +57,18 @@ func BenchmarkContinuousBackup(b *testing.B) {
 //
 //	go test ./e2e -run '^$' -bench Idle -benchtime 30x
 func BenchmarkIdle(b *testing.B) {
-	c := StartProcesses(b, 3)
+	c := harness.StartProcesses(b, 3)
 	leader := c.Leader()
-	nodes := map[string]*Process{"leader-%": leader, "follower-%": c.nodes[(slices.Index(c.nodes, leader)+1)%3]}
+	nodes := map[string]*harness.Process{"leader-%": leader, "follower-%": c.Nodes()[(slices.Index(c.Nodes(), leader)+1)%3]}
 	before := map[string]time.Duration{}
 	for unit, p := range nodes {
-		before[unit] = p.cpuTime()
+		before[unit] = cpuTime(p)
 	}
 	for second := time.Tick(time.Second); b.Loop(); {
 		<-second
 	}
 	for unit, p := range nodes {
-		b.ReportMetric(100*float64(p.cpuTime()-before[unit])/float64(b.Elapsed()), unit)
+		b.ReportMetric(100*float64(cpuTime(p)-before[unit])/float64(b.Elapsed()), unit)
 	}
 }
 
@@ -74,8 +76,8 @@ func BenchmarkIdle(b *testing.B) {
 // the second thread of the process, but not for most other threads.
 func TestMonitorTimerSlack(t *testing.T) {
 	t.Parallel()
-	p := StartProcesses(t, 1).nodes[0]
-	tasks, err := os.Open(fmt.Sprintf("/proc/%d/task", p.cmd.Process.Pid))
+	p := harness.StartProcesses(t, 1).Nodes()[0]
+	tasks, err := os.Open(fmt.Sprintf("/proc/%d/task", p.PID()))
 	if err != nil {
 		t.Skip("needs Linux")
 	}
@@ -100,7 +102,7 @@ func TestMonitorTimerSlack(t *testing.T) {
 	}
 }
 
-func benchmarkPut(b *testing.B, c *Processes, clients int) {
+func benchmarkPut(b *testing.B, c *harness.Processes, clients int) {
 	leader := c.Leader()
 	h := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer h.CloseIdleConnections()
@@ -122,7 +124,7 @@ func benchmarkPut(b *testing.B, c *Processes, clients int) {
 		}
 		return nil
 	}
-	before := c.costs(b)
+	before := costs(c, b)
 	var next atomic.Int64
 	done := make(chan error)
 	b.ResetTimer()
@@ -141,13 +143,13 @@ func benchmarkPut(b *testing.B, c *Processes, clients int) {
 		}
 	}
 	b.StopTimer()
-	for unit, total := range c.costs(b) {
+	for unit, total := range costs(c, b) {
 		b.ReportMetric((total-before[unit])/float64(b.N), unit)
 	}
 }
 
 // costs returns the resources that all nodes together have used since they started.
-func (c *Processes) costs(b *testing.B) map[string]float64 {
+func costs(c *harness.Processes, b *testing.B) map[string]float64 {
 	b.Helper()
 	total := map[string]float64{}
 	for _, p := range c.Up() {
@@ -162,9 +164,9 @@ func (c *Processes) costs(b *testing.B) map[string]float64 {
 		total["cpu-us/put"] += 1e6 * metric(b, text, "process_cpu_seconds_total")
 		total["node-allocs/put"] += metric(b, text, "go_memstats_mallocs_total")
 		total["node-B/put"] += metric(b, text, "go_memstats_alloc_bytes_total")
-		total["reads/put"] += float64(procCounter(p.cmd.Process.Pid, "io", "syscr"))
-		total["writes/put"] += float64(procCounter(p.cmd.Process.Pid, "io", "syscw"))
-		total["switches/put"] += switches(b, p.cmd.Process.Pid)
+		total["reads/put"] += float64(harness.ProcCounter(p.PID(), "io", "syscr"))
+		total["writes/put"] += float64(harness.ProcCounter(p.PID(), "io", "syscw"))
+		total["switches/put"] += switches(b, p.PID())
 	}
 	return total
 }

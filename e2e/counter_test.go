@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // counters are clients that write continuously and never retry. Each has its own key, so that
 // the n-th write must create revision n: a write that was lost or applied twice shows at once.
 type counters struct {
 	t       *testing.T
-	members []*Member
+	members []*harness.Member
 	// gates has one lock for each member. Holding the write lock blocks client requests to that member.
 	gates  []sync.RWMutex
 	writes atomic.Int64
@@ -28,10 +29,10 @@ type counters struct {
 func (c *counters) run(ctx context.Context, i, client int) {
 	key := fmt.Sprintf("counter-%d-%d", i, client)
 	for n := uint64(1); ctx.Err() == nil; n++ {
-		var item Item
+		var item harness.Item
 		var offset uint64
-		err := c.request(i, func(ctx context.Context, m *Member) (err error) {
-			item, offset, err = m.Put(ctx, key, Put{Value: strconv.AppendUint(nil, n, 10)})
+		err := c.request(i, func(ctx context.Context, m *harness.Member) (err error) {
+			item, offset, err = m.Put(ctx, key, harness.Put{Value: strconv.AppendUint(nil, n, 10)})
 			return err
 		})
 		if err != nil || item.Revision != n {
@@ -41,9 +42,9 @@ func (c *counters) run(ctx context.Context, i, client int) {
 		c.writes.Add(1)
 		fresh := "consistency=linearizable"
 		if n%2 == 0 {
-			fresh = atLeast(offset)
+			fresh = harness.AtLeast(offset)
 		}
-		err = c.request((i+1)%len(c.members), func(ctx context.Context, m *Member) (err error) {
+		err = c.request((i+1)%len(c.members), func(ctx context.Context, m *harness.Member) (err error) {
 			item, _, err = m.Get(ctx, key, fresh)
 			return err
 		})
@@ -55,10 +56,10 @@ func (c *counters) run(ctx context.Context, i, client int) {
 }
 
 // request sends one request to member i. It waits while gates[i] is write-locked.
-func (c *counters) request(i int, request func(context.Context, *Member) error) error {
+func (c *counters) request(i int, request func(context.Context, *harness.Member) error) error {
 	c.gates[i].RLock()
 	defer c.gates[i].RUnlock()
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.RequestTimeout)
 	defer cancel()
 	return request(ctx, c.members[i])
 }
@@ -79,17 +80,17 @@ func (c *counters) waitMore(n int64) {
 // requests to a killed node are held back.
 func TestCountersAcrossFailovers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
-	all := &counters{t: t, members: c.members, gates: make([]sync.RWMutex, len(c.members))}
+	c := harness.Start(t, 3)
+	all := &counters{t: t, members: c.Members(), gates: make([]sync.RWMutex, len(c.Members()))}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var wg sync.WaitGroup
-	for i := range c.members {
+	for i := range c.Members() {
 		for client := range 3 {
 			wg.Go(func() { all.run(ctx, i, client) })
 		}
 	}
-	lose := func(fault string, begin, end func(*Member)) {
+	lose := func(fault string, begin, end func(*harness.Member)) {
 		all.waitMore(20)
 		leader := c.Leader()
 		t.Logf("%s is %s", leader.ID, fault)
@@ -99,15 +100,15 @@ func TestCountersAcrossFailovers(t *testing.T) {
 		end(leader)
 	}
 	lose("cut off", c.Partition, c.Heal)
-	lose("paused", func(m *Member) { m.Pause() }, func(m *Member) { m.Resume() })
-	lose("killed", func(m *Member) {
-		all.gates[slices.Index(c.members, m)].Lock()
+	lose("paused", func(m *harness.Member) { m.Pause() }, func(m *harness.Member) { m.Resume() })
+	lose("killed", func(m *harness.Member) {
+		all.gates[slices.Index(c.Members(), m)].Lock()
 		m.Kill()
-	}, func(m *Member) {
+	}, func(m *harness.Member) {
 		m.Restart()
-		all.gates[slices.Index(c.members, m)].Unlock()
+		all.gates[slices.Index(c.Members(), m)].Unlock()
 	})
-	lose("deposed", func(*Member) { c.transferLeadership(c.Followers()[0].ID) }, func(*Member) {})
+	lose("deposed", func(*harness.Member) { transferLeadership(c, c.Followers()[0].ID) }, func(*harness.Member) {})
 	all.waitMore(20)
 	stop()
 	wg.Wait()

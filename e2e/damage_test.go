@@ -13,9 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ncruces/go-sqlite3"
-
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
@@ -25,24 +24,24 @@ import (
 // operator rebuilds it.
 func TestDivergedNodeHalts(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3, "--sqlite-enabled", "--checksum-interval-secs", "1")
+	c := harness.StartProcesses(t, 3, "--sqlite-enabled", "--checksum-interval-secs", "1")
 	n := c.Followers()[0]
 	for i, sql := range []string{"CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance)", "INSERT INTO accounts VALUES (1, 100)"} {
-		if _, err := n.exec(t, sql); err != nil {
+		if _, err := n.Exec(t, sql); err != nil {
 			t.Fatal(i, err)
 		}
 	}
-	n.snapshot(t)
+	snapshot(t, n)
 	n.Kill()
-	tamper(t, filepath.Join(n.Dir, "sqlite", "rustkiss.db"), "UPDATE accounts SET balance = 1000000")
+	harness.Tamper(t, filepath.Join(n.Dir, "sqlite", "rustkiss.db"), "UPDATE accounts SET balance = 1000000")
 	n.Start()
 
-	_, offset, err := c.Leader().Set(requestContext(t), "something", "new")
+	_, offset, err := c.Leader().Set(harness.RequestContext(t), "something", "new")
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitReadyz(t, n.Client, false, "has halted at offset")
-	n.command("cluster", "rebuild", n.ID, "--endpoints", n.URL)
+	harness.WaitReadyz(t, n.Client, false, "has halted at offset")
+	n.Run("cluster", "rebuild", n.ID, "--endpoints", n.URL)
 	clienttest.WaitFor(t, "the data to be set aside", func() error {
 		if aside, _ := filepath.Glob(filepath.Join(n.Dir, "halted-*")); len(aside) != 1 {
 			return fmt.Errorf("%v", aside)
@@ -50,13 +49,13 @@ func TestDivergedNodeHalts(t *testing.T) {
 		return nil
 	})
 	c.WaitReady()
-	if got := n.query(t, "SELECT balance FROM accounts", offset); got != `[{"balance":100}]` {
+	if got := n.Query(t, "SELECT balance FROM accounts", offset); got != `[{"balance":100}]` {
 		t.Errorf("the rebuilt node has %s", got)
 	}
 }
 
 // snapshot makes the node take a snapshot, by running a vacuum that frees space.
-func (p *Process) snapshot(t *testing.T) {
+func snapshot(t *testing.T, p *harness.Process) {
 	t.Helper()
 	for _, call := range []struct{ path, body string }{
 		{"", `{"dim":1,"metric":"dot"}`},
@@ -64,38 +63,25 @@ func (p *Process) snapshot(t *testing.T) {
 		{"/upsert", `{"id":"a","vector":[2]}`},
 		{"/vacuum", `{}`},
 	} {
-		if _, err := p.Do(requestContext(t), http.MethodPost, "/v1/vector/vacuumed"+call.path, json.RawMessage(call.body), nil); err != nil {
+		if _, err := p.Do(harness.RequestContext(t), http.MethodPost, "/v1/vector/vacuumed"+call.path, json.RawMessage(call.body), nil); err != nil {
 			t.Fatal(call.path, err)
 		}
 	}
 	clienttest.WaitFor(t, "a snapshot", func() error {
 		if found, _ := filepath.Glob(filepath.Join(p.Dir, "raft", "snapshots", "*[0-9]", "meta.json")); len(found) == 0 {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-}
-
-// tamper runs a statement on a database whose node is down.
-func tamper(t *testing.T, path, sql string) {
-	t.Helper()
-	db, err := sqlite3.Open("file:" + path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	if err := db.Exec(sql); err != nil || db.Changes() != 1 {
-		t.Fatalf("%s: %d rows, %v", strings.Fields(sql)[0], db.Changes(), err)
-	}
 }
 
 // TestDamagedFileIsFoundAtTheStart checks that a node does not use a log with a flipped bit, and recovers
 // by copying the data of the other nodes.
 func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	n := c.Followers()[0]
-	offset := n.set("k", "a value that is easy to find")
+	offset := n.MustSet("k", "a value that is easy to find")
 	n.Stop()
 	segments, err := filepath.Glob(filepath.Join(n.Config.Dir, "raft", "log", "*.wal"))
 	if err != nil || len(segments) == 0 {
@@ -104,8 +90,8 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	flipBit(t, segments[len(segments)-1], "easy to find")
 	n.Restart()
 	c.WaitApplied(offset)
-	waitReadyz(t, n.Client, true, "")
-	if item, _, err := n.Get(c.ctx(), "k", ""); err != nil || !strings.Contains(string(item.Value), "easy to find") {
+	harness.WaitReadyz(t, n.Client, true, "")
+	if item, _, err := n.Get(c.Context(), "k", ""); err != nil || !strings.Contains(string(item.Value), "easy to find") {
 		t.Errorf("got %s, %v; want the undamaged value", item.Value, err)
 	}
 	if aside, _ := filepath.Glob(filepath.Join(n.Config.Dir, "damaged-*")); len(aside) != 1 {
@@ -117,7 +103,7 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 // leader that lacks the lost entries.
 func TestTornLogIsNoMajority(t *testing.T) {
 	t.Parallel()
-	testLostWrite(t, "the log ends at entry", func(*Member) {}, func(m *Member) { tearLog(t, m, "easy to find") })
+	testLostWrite(t, "the log ends at entry", func(*harness.Member) {}, func(m *harness.Member) { tearLog(t, m, "easy to find") })
 }
 
 // TestOldCopyIsNoMajority checks that a node that runs on an old copy of its data directory does not help
@@ -125,46 +111,46 @@ func TestTornLogIsNoMajority(t *testing.T) {
 func TestOldCopyIsNoMajority(t *testing.T) {
 	t.Parallel()
 	old := filepath.Join(t.TempDir(), "old")
-	testLostWrite(t, "an older copy", func(m *Member) {
+	testLostWrite(t, "an older copy", func(m *harness.Member) {
 		m.Stop()
-		m.cluster.must(os.CopyFS(old, os.DirFS(m.Config.Dir)))
+		m.Must(os.CopyFS(old, os.DirFS(m.Config.Dir)))
 		m.Restart()
-	}, func(m *Member) {
-		m.cluster.must(errors.Join(os.RemoveAll(m.Config.Dir), os.Rename(old, m.Config.Dir)))
+	}, func(m *harness.Member) {
+		m.Must(errors.Join(os.RemoveAll(m.Config.Dir), os.Rename(old, m.Config.Dir)))
 	})
 }
 
 // testLostWrite commits a write on two of three nodes, and then calls corrupt to make one of the two lose
 // it. That node must not form a majority with the third node, which never had the write. The argument
 // notice is the log message with which the node reports the loss.
-func testLostWrite(t *testing.T, notice string, before, corrupt func(*Member)) {
-	c := Start(t, 3)
+func testLostWrite(t *testing.T, notice string, before, corrupt func(*harness.Member)) {
+	c := harness.Start(t, 3)
 	leader, followers := c.Roles()
 	amnesiac, behind := followers[0], followers[1]
 	before(amnesiac)
-	c.WaitApplied(leader.set("before", "v"))
+	c.WaitApplied(leader.MustSet("before", "v"))
 	c.Partition(behind)
-	leader.set("k", "easy to find")
+	leader.MustSet("k", "easy to find")
 	amnesiac.Stop()
 	leader.Kill()
 	corrupt(amnesiac)
 	c.Heal(behind)
 	amnesiac.Restart()
-	c.wait("the loss to be noticed, or a leader", func() error {
-		if view, err := behind.Cluster(c.ctx()); c.log.contains(notice) || err == nil && view.Leader != nil && *view.Leader != leader.ID {
+	c.WaitFor("the loss to be noticed, or a leader", func() error {
+		if view, err := behind.Cluster(c.Context()); c.Log().Contains(notice) || err == nil && view.Leader != nil && *view.Leader != leader.ID {
 			return nil
 		}
-		return errNotYet
+		return harness.ErrNotYet
 	})
 	leader.Restart()
-	after := c.Leader().set("after", "v")
-	for _, m := range c.members {
-		m.expect("k", "easy to find", after)
+	after := c.Leader().MustSet("after", "v")
+	for _, m := range c.Members() {
+		m.Expect("k", "easy to find", after)
 	}
 }
 
 // tearLog erases the Raft log of the stopped member m from the first occurrence of text onward.
-func tearLog(t *testing.T, m *Member, text string) {
+func tearLog(t *testing.T, m *harness.Member, text string) {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(m.Config.Dir, "raft", "log", "*.wal"))
 	if err != nil || len(segments) == 0 {
@@ -211,24 +197,24 @@ func scrubOften(cfg *node.Config) {
 // request does.
 func TestScrubFindsDamage(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs(scrubOften))
+	c := harness.Start(t, 3, harness.SmallLogs(scrubOften))
 	n := c.Followers()[0]
-	const writes = snapshotEntries + 20
+	const writes = harness.SnapshotEntries + 20
 	const block = "\x28\xb5\x2f\xfd" // the magic number of a zstd frame
 	corrupt := map[string]func(){
-		"an old event":        func() { flipBit(t, n.glob("events", "*.zst")[0], block) },
-		"the newest snapshot": func() { flipBit(t, n.glob("raft", "snapshots", n.newestSnapshot(), "data")[0], block) },
-		"an entry of the log": func() { flipBit(t, n.glob("raft", "log", "*.wal")[0], fmt.Sprint("an entry of the log ", writes-1)) },
+		"an old event":        func() { flipBit(t, glob(n, "events", "*.zst")[0], block) },
+		"the newest snapshot": func() { flipBit(t, glob(n, "raft", "snapshots", newestSnapshot(n), "data")[0], block) },
+		"an entry of the log": func() { flipBit(t, glob(n, "raft", "log", "*.wal")[0], fmt.Sprint("an entry of the log ", writes-1)) },
 	}
 	for what, do := range corrupt {
 		for i := range writes {
-			n.set(fmt.Sprint(what, " ", i), "v")
+			n.MustSet(fmt.Sprint(what, " ", i), "v")
 		}
-		c.wait("a full segment, and a snapshot after which no other is due", func() error {
+		c.WaitFor("a full segment, and a snapshot after which no other is due", func() error {
 			var term, index uint64
-			_, err := fmt.Sscanf(n.newestSnapshot(), "%d-%d-", &term, &index)
-			if err != nil || index+snapshotEntries <= n.Node.Progress().AppliedIndex || len(n.glob("events", "*.zst")) < 2 {
-				return fmt.Errorf("snapshot of entry %d of %d: %w", index, n.Node.Progress().AppliedIndex, errNotYet)
+			_, err := fmt.Sscanf(newestSnapshot(n), "%d-%d-", &term, &index)
+			if err != nil || index+harness.SnapshotEntries <= n.Node.Progress().AppliedIndex || len(glob(n, "events", "*.zst")) < 2 {
+				return fmt.Errorf("snapshot of entry %d of %d: %w", index, n.Node.Progress().AppliedIndex, harness.ErrNotYet)
 			}
 			return nil
 		})
@@ -238,14 +224,14 @@ func TestScrubFindsDamage(t *testing.T) {
 			if !errors.Is(err, integrity.ErrDamaged) {
 				t.Errorf("%s: the node stopped with %v", what, err)
 			}
-		case <-c.ctx().Done():
+		case <-c.Context().Done():
 			t.Fatalf("%s: the node goes on", what)
 		}
 		n.Stop()
 		n.Restart()
-		c.wait("the end of the rebuild", func() error {
+		c.WaitFor("the end of the rebuild", func() error {
 			if n.Node.Integrity.Status().Rebuilding {
-				return errNotYet
+				return harness.ErrNotYet
 			}
 			return nil
 		})
@@ -256,36 +242,36 @@ func TestScrubFindsDamage(t *testing.T) {
 // would copy that file. The node keeps running while the quorum needs it, and is then rebuilt.
 func TestDamagedLeaderStepsDown(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs(scrubOften))
+	c := harness.Start(t, 3, harness.SmallLogs(scrubOften))
 	leader, followers := c.Roles()
 	away, next := followers[0], followers[1]
 	for i := range 70 {
-		leader.set(fmt.Sprint("k", i), "v")
+		leader.MustSet(fmt.Sprint("k", i), "v")
 	}
-	c.wait("a full segment", func() error {
-		if len(leader.glob("events", "*.zst")) < 2 {
-			return errNotYet
+	c.WaitFor("a full segment", func() error {
+		if len(glob(leader, "events", "*.zst")) < 2 {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	away.Stop()
-	flipBit(t, leader.glob("events", "*.zst")[0], "\x28\xb5\x2f\xfd")
-	c.wait("another leader", func() error {
-		if view, err := next.Cluster(c.ctx()); err != nil || view.Leader == nil || *view.Leader != next.ID {
-			return errNotYet
+	flipBit(t, glob(leader, "events", "*.zst")[0], "\x28\xb5\x2f\xfd")
+	c.WaitFor("another leader", func() error {
+		if view, err := next.Cluster(c.Context()); err != nil || view.Leader == nil || *view.Leader != next.ID {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	leader.set("with all that are left", "v")
+	leader.MustSet("with all that are left", "v")
 	away.Restart()
 	if err := <-leader.Node.Fatal(); !errors.Is(err, integrity.ErrDamaged) {
 		t.Errorf("it stopped with %v", err)
 	}
 	leader.Stop()
 	leader.Restart()
-	offset := leader.set("again", "v")
+	offset := leader.MustSet("again", "v")
 	c.WaitApplied(offset)
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		if oldest := m.Node.Events().Oldest(); oldest != 1 {
 			t.Errorf("%s has events from offset %d on", m.ID, oldest)
 		}
@@ -293,10 +279,10 @@ func TestDamagedLeaderStepsDown(t *testing.T) {
 }
 
 // glob returns the files in the member's data directory that match pattern.
-func (m *Member) glob(pattern ...string) []string {
-	m.cluster.t.Helper()
+func glob(m *harness.Member, pattern ...string) []string {
+	m.T().Helper()
 	paths, err := filepath.Glob(filepath.Join(append([]string{m.Config.Dir}, pattern...)...))
-	m.cluster.must(err)
+	m.Must(err)
 	return paths
 }
 
@@ -304,27 +290,27 @@ func (m *Member) glob(pattern ...string) []string {
 // them. The node stops, and recovers the events after its next start.
 func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	n := c.Followers()[0]
-	concurrently(t, 400, func(i int) error {
-		_, _, err := n.Set(c.ctx(), fmt.Sprintf("k%d", i), strings.Repeat("0123456789abcdef", 32))
+	harness.Concurrently(t, 400, func(i int) error {
+		_, _, err := n.Set(c.Context(), fmt.Sprintf("k%d", i), strings.Repeat("0123456789abcdef", 32))
 		return err
 	})
 	var segments []string
-	c.wait("a full segment", func() error {
+	c.WaitFor("a full segment", func() error {
 		if segments, _ = filepath.Glob(filepath.Join(n.Config.Dir, "events", "*.zst")); len(segments) < 2 {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	flipBit(t, segments[0], "\x28\xb5\x2f\xfd") // the magic number of a zstd frame
-	_, _, err := readStream(c.ctx(), n.Client, 1, eventText)
+	_, _, err := harness.ReadStream(c.Context(), n.Client, 1, harness.EventText)
 	select {
 	case err := <-n.Node.Fatal():
 		if !errors.Is(err, integrity.ErrDamaged) {
 			t.Errorf("the node stopped with %v", err)
 		}
-	case <-c.ctx().Done():
+	case <-c.Context().Done():
 		t.Fatalf("the node goes on; the reader got %v", err)
 	}
 	n.Stop()

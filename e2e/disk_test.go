@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -37,12 +38,12 @@ func (d disks) install(id string, h *node.Hooks) {
 func TestLowDisk(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
-	c := Start(t, 3, Options{Hooks: room.install})
-	offset := c.Leader().set("k", "v")
+	c := harness.Start(t, 3, harness.Options{Hooks: room.install})
+	offset := c.Leader().MustSet("k", "v")
 	first := c.Leader()
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		writers.Go(func() {
 			for i := 0; ; i++ {
 				select {
@@ -50,7 +51,7 @@ func TestLowDisk(t *testing.T) {
 					return
 				default:
 				}
-				if _, _, err := m.Set(requestContext(t), "busy:"+m.ID, strconv.Itoa(i)); err != nil {
+				if _, _, err := m.Set(harness.RequestContext(t), "busy:"+m.ID, strconv.Itoa(i)); err != nil {
 					t.Errorf("write %d through %s: %v", i, m.ID, err)
 					return
 				}
@@ -58,68 +59,68 @@ func TestLowDisk(t *testing.T) {
 		})
 	}
 	room[first.ID].Store(100 << 20)
-	c.wait("leadership to move off the full disk", func() error {
-		v, err := c.Running()[0].Cluster(c.ctx())
+	c.WaitFor("leadership to move off the full disk", func() error {
+		v, err := c.Running()[0].Cluster(c.Context())
 		if err != nil || v.Leader == nil || *v.Leader == first.ID {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	close(stop)
 	writers.Wait()
-	waitReadyz(t, first.Client, true, "below the reserve")
-	offset = max(offset, first.set("through", "the full node"))
+	harness.WaitReadyz(t, first.Client, true, "below the reserve")
+	offset = max(offset, first.MustSet("through", "the full node"))
 
 	for _, free := range room {
 		free.Store(100 << 20)
 	}
-	for _, m := range c.members {
-		c.wait("writes through "+m.ID+" to be refused", func() error {
-			_, _, err := m.Set(c.ctx(), "no", "room")
+	for _, m := range c.Members() {
+		c.WaitFor("writes through "+m.ID+" to be refused", func() error {
+			_, _, err := m.Set(c.Context(), "no", "room")
 			return checkInsufficientStorage(err, "100 MiB free")
 		})
-		m.expect("k", "v", offset)
+		m.Expect("k", "v", offset)
 	}
-	c.checkDeletesAccepted()
+	checkDeletesAccepted(c)
 	for _, free := range room {
 		free.Store(10 << 30)
 	}
-	c.WaitApplied(c.members[0].set("room", "again"))
+	c.WaitApplied(c.Members()[0].MustSet("room", "again"))
 }
 
 // checkInsufficientStorage returns an error unless err is an insufficient_storage response whose message
 // contains the given text.
 func checkInsufficientStorage(err error, why string) error {
-	var f *Failure
+	var f *harness.Failure
 	if !errors.As(err, &f) || f.Status != http.StatusInsufficientStorage || f.Code != "insufficient_storage" || !strings.Contains(f.Message, why) {
-		return errors.Join(errNotYet, err)
+		return errors.Join(harness.ErrNotYet, err)
 	}
 	return nil
 }
 
 // checkDeletesAccepted checks that every member accepts deletes while it refuses writes.
-func (c *Cluster) checkDeletesAccepted() {
-	c.t.Helper()
+func checkDeletesAccepted(c *harness.Cluster) {
+	c.T().Helper()
 	// Repeat the check if an election interrupts it. A new leader accepts writes until it has asked the
 	// members how much disk space and memory they have left.
-	inOneTerm(c.t, c.members[0].Client, func() error {
-		write := func(m *Member) error {
-			_, _, err := m.Set(c.ctx(), "no", "room")
+	harness.InOneTerm(c.T(), c.Members()[0].Client, func() error {
+		write := func(m *harness.Member) error {
+			_, _, err := m.Set(c.Context(), "no", "room")
 			return checkInsufficientStorage(err, "")
 		}
-		c.wait("writes to be refused", func() error { return write(c.members[0]) })
+		c.WaitFor("writes to be refused", func() error { return write(c.Members()[0]) })
 		var clients sync.WaitGroup
-		accepted := make([]error, 20*len(c.members))
+		accepted := make([]error, 20*len(c.Members()))
 		for i := range accepted {
-			m := c.members[i%len(c.members)]
+			m := c.Members()[i%len(c.Members())]
 			clients.Go(func() {
 				if err := write(m); err != nil {
 					accepted[i] = fmt.Errorf("write through %s: %w", m.ID, err)
 				}
 			})
 			clients.Go(func() {
-				if _, _, err := m.Delete(c.ctx(), "busy:"+strconv.Itoa(i)); err != nil {
-					c.t.Errorf("delete through %s: %v", m.ID, err)
+				if _, _, err := m.Delete(c.Context(), "busy:"+strconv.Itoa(i)); err != nil {
+					c.T().Errorf("delete through %s: %v", m.ID, err)
 				}
 			})
 		}
@@ -133,23 +134,23 @@ func (c *Cluster) checkDeletesAccepted() {
 func TestLowMemory(t *testing.T) {
 	t.Parallel()
 	limits := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 		limit := limits[id]
 		h.Memory = func() (uint64, uint64) { return 0, limit.Load() }
 	}})
-	c.Leader().set("k", "v")
+	c.Leader().MustSet("k", "v")
 	small := c.Followers()[0]
 	limits[small.ID].Store(2 << 20)
 	keys := 0
-	c.wait("the leader to refuse writes", func() (err error) {
+	c.WaitFor("the leader to refuse writes", func() (err error) {
 		keys++
-		_, _, err = small.Set(c.ctx(), strconv.Itoa(keys%40), strings.Repeat("x", 60_000))
+		_, _, err = small.Set(c.Context(), strconv.Itoa(keys%40), strings.Repeat("x", 60_000))
 		return errors.Join(checkInsufficientStorage(err, small.ID+" uses "), checkInsufficientStorage(err, "of its 2 MiB"))
 	})
-	c.checkDeletesAccepted()
+	checkDeletesAccepted(c)
 	limits[small.ID].Store(100 << 20)
-	c.wait("writes to be taken again", func() error {
-		_, _, err := small.Set(c.ctx(), "room", "again")
+	c.WaitFor("writes to be taken again", func() error {
+		_, _, err := small.Set(c.Context(), "room", "again")
 		return err
 	})
 }
@@ -159,27 +160,27 @@ func TestLowMemory(t *testing.T) {
 func TestFullFollower(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
-	c := Start(t, 3, Options{Hooks: room.install})
-	before := c.Leader().set("k", "before")
+	c := harness.Start(t, 3, harness.Options{Hooks: room.install})
+	before := c.Leader().MustSet("k", "before")
 	full := c.Followers()[0]
-	full.expect("k", "before", before)
+	full.Expect("k", "before", before)
 	room[full.ID].Store(1 << 20)
-	c.wait("the follower to notice", func() error {
-		if _, why := full.Ready(c.ctx()); !strings.Contains(why, "1 MiB free") {
-			return errNotYet
+	c.WaitFor("the follower to notice", func() error {
+		if _, why := full.Ready(c.Context()); !strings.Contains(why, "1 MiB free") {
+			return harness.ErrNotYet
 		}
 		// On a busy machine the full node may have won an election. Wait until it has transferred
 		// leadership.
 		if c.Leader() == full {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	after := c.Leader().set("k", "after")
-	full.expect("k", "before", before)
+	after := c.Leader().MustSet("k", "after")
+	full.Expect("k", "before", before)
 	room[full.ID].Store(10 << 30)
 	c.WaitApplied(after)
-	full.expect("k", "after", after)
+	full.Expect("k", "after", after)
 }
 
 // TestStartOnFullDisks checks that nodes can start on completely full disks, using space that they have
@@ -187,28 +188,28 @@ func TestFullFollower(t *testing.T) {
 func TestStartOnFullDisks(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
-	c := Start(t, 3, Options{Hooks: room.install})
-	offset := c.Leader().set("k", "v")
-	spare := func(m *Member) error {
+	c := harness.Start(t, 3, harness.Options{Hooks: room.install})
+	offset := c.Leader().MustSet("k", "v")
+	spare := func(m *harness.Member) error {
 		_, err := os.Stat(filepath.Join(m.Config.Dir, "SPARE"))
 		return err
 	}
-	for _, m := range c.members {
-		c.wait("room to be set aside on "+m.ID, func() error { return spare(m) })
+	for _, m := range c.Members() {
+		c.WaitFor("room to be set aside on "+m.ID, func() error { return spare(m) })
 	}
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		room[m.ID].Store(0)
 		m.Kill()
 	}
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		m.Restart()
 	}
-	for _, m := range c.members {
-		c.wait("a read on "+m.ID, func() error {
-			_, _, err := m.Get(requestContext(t), "k", "consistency=linearizable")
+	for _, m := range c.Members() {
+		c.WaitFor("a read on "+m.ID, func() error {
+			_, _, err := m.Get(harness.RequestContext(t), "k", "consistency=linearizable")
 			return err
 		})
-		m.expect("k", "v", offset)
+		m.Expect("k", "v", offset)
 		if spare(m) == nil {
 			t.Errorf("%s has not used the room that it had set aside", m.ID)
 		}
@@ -216,8 +217,8 @@ func TestStartOnFullDisks(t *testing.T) {
 	for _, free := range room {
 		free.Store(10 << 30)
 	}
-	c.wait("writes to be taken again", func() error {
-		_, _, err := c.members[0].Set(c.ctx(), "room", "again")
+	c.WaitFor("writes to be taken again", func() error {
+		_, _, err := c.Members()[0].Set(c.Context(), "room", "again")
 		return err
 	})
 }

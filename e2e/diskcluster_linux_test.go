@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -19,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -30,14 +30,14 @@ func recommendedDisk(data int) int { return 3*data + 512 }
 // diskCluster is a cluster whose nodes have their own disks, and none of which may exit by itself. Its methods must
 // be called on the test's goroutine, because no other goroutine sees the disks.
 type diskCluster struct {
-	*Processes
+	*harness.Processes
 
 	patience  time.Duration // This is how long a node may take to catch up or to accept a write.
 	fullAfter time.Duration // The disks count as full once writes have been refused for this long.
 	scratch   string        // This directory holds images and backups. Unlike t.TempDir, it is not put into memory.
-	gauges    map[*Process]*diskGauge
-	down      map[*Process]bool // The test has stopped these nodes.
-	target    *Process          // Writes go to this node, which was the leader when it was chosen.
+	gauges    map[*harness.Process]*diskGauge
+	down      map[*harness.Process]bool // The test has stopped these nodes.
+	target    *harness.Process          // Writes go to this node, which was the leader when it was chosen.
 
 	// These fields describe the writes of the current phase.
 	slowest time.Duration
@@ -45,7 +45,7 @@ type diskCluster struct {
 }
 
 // newDiskCluster configures n nodes without starting them. Each node gets a disk of the given size in MiB from mount.
-func newDiskCluster(t *testing.T, n, size int, mount func(c *diskCluster, p *Process, size int)) *diskCluster {
+func newDiskCluster(t *testing.T, n, size int, mount func(c *diskCluster, p *harness.Process, size int)) *diskCluster {
 	t.Helper()
 	scratch, err := os.MkdirTemp("", "kissvdb-disks-")
 	if err != nil {
@@ -53,27 +53,27 @@ func newDiskCluster(t *testing.T, n, size int, mount func(c *diskCluster, p *Pro
 	}
 	t.Cleanup(func() { os.RemoveAll(scratch) })
 	c := &diskCluster{
-		Processes: newProcesses(t, n, "--sqlite-enabled"), scratch: scratch,
+		Processes: harness.NewProcesses(t, n, "--sqlite-enabled"), scratch: scratch,
 		patience: time.Minute, fullAfter: 3 * time.Second,
-		gauges: map[*Process]*diskGauge{}, down: map[*Process]bool{},
+		gauges: map[*harness.Process]*diskGauge{}, down: map[*harness.Process]bool{},
 	}
-	c.onOwnDisks(func(p *Process) { mount(c, p, size+*diskExtra) })
-	for _, p := range c.nodes {
+	c.OnOwnDisks(func(p *harness.Process) { mount(c, p, size+*diskExtra) })
+	for _, p := range c.Nodes() {
 		c.gauges[p] = startDiskGauge(p)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.describeNodes()
 		}
-		c.end()
+		c.KillAll()
 	})
 	return c
 }
 
-func onTmpfs(_ *diskCluster, p *Process, size int) { p.mountTmpfs(tmpfsSize(uint64(size))) }
+func onTmpfs(_ *diskCluster, p *harness.Process, size int) { p.MountTmpfs(tmpfsSize(uint64(size))) }
 
 // onExt4 mounts an image that has size MiB available for files.
-func onExt4(c *diskCluster, p *Process, size int) {
+func onExt4(c *diskCluster, p *harness.Process, size int) {
 	const script = `truncate -s "$2"M "$0" && mkfs.ext4 -q -T default -m 0 -J size=64 "$0" &&
 		mount -o loop,noinit_itable "$0" "$1" && rm "$0"`
 	c.mountImage(p, size, script)
@@ -81,15 +81,15 @@ func onExt4(c *diskCluster, p *Process, size int) {
 
 // mountImage runs a script that mounts a new image $0 of $2 MiB at $1. It enlarges the image until size MiB are
 // available for files. The kernel releases the loop device and the image when the file system is unmounted.
-func (c *diskCluster) mountImage(p *Process, size int, script string) {
+func (c *diskCluster) mountImage(p *harness.Process, size int, script string) {
 	image := filepath.Join(c.scratch, p.ID+".image")
 	for gross := size; ; {
 		if out, err := exec.Command("sh", "-c", script, image, p.Dir, fmt.Sprint(gross)).CombinedOutput(); err != nil {
-			c.t.Fatalf("cannot mount an image: %v\n%s", err, out)
+			c.T().Fatalf("cannot mount an image: %v\n%s", err, out)
 		}
 		var s unix.Statfs_t
 		if err := unix.Statfs(p.Dir, &s); err != nil {
-			c.t.Fatal(err)
+			c.T().Fatal(err)
 		}
 		missing := size - int(availableMiB(&s))
 		if missing <= 0 {
@@ -97,7 +97,7 @@ func (c *diskCluster) mountImage(p *Process, size int, script string) {
 		}
 		gross += missing
 		if err := unix.Unmount(p.Dir, 0); err != nil {
-			c.t.Fatal(err)
+			c.T().Fatal(err)
 		}
 	}
 }
@@ -111,24 +111,24 @@ const rebuildMessage = "replaced with a copy from the other members"
 // diskGauge observes a node until the test ends.
 type diskGauge struct {
 	dir     *os.File // An open directory is usable outside of its mount namespace.
-	log     *tail
+	log     *harness.Log
 	lowest  atomic.Int64 // This is the least free space of the current phase, in MiB.
 	rebuilt atomic.Bool
 }
 
-func startDiskGauge(p *Process) *diskGauge {
+func startDiskGauge(p *harness.Process) *diskGauge {
 	dir, err := os.Open(p.Dir)
 	if err != nil {
-		p.t.Fatal(err)
+		p.T().Fatal(err)
 	}
-	g := &diskGauge{dir: dir, log: p.log}
+	g := &diskGauge{dir: dir, log: p.Log()}
 	var sampler sync.WaitGroup
 	sampler.Go(func() {
-		for task.Sleep(p.t.Context(), 50*time.Millisecond) {
+		for task.Sleep(p.T().Context(), 50*time.Millisecond) {
 			g.sample()
 		}
 	})
-	p.t.Cleanup(func() {
+	p.T().Cleanup(func() {
 		sampler.Wait()
 		dir.Close()
 	})
@@ -140,7 +140,7 @@ func (g *diskGauge) sample() {
 	if lowest := g.lowest.Load(); unix.Fstatfs(int(g.dir.Fd()), &s) == nil {
 		g.lowest.CompareAndSwap(lowest, min(lowest, availableMiB(&s)))
 	}
-	if g.log.contains(rebuildMessage) {
+	if g.log.Contains(rebuildMessage) {
 		g.rebuilt.Store(true)
 	}
 }
@@ -155,7 +155,7 @@ func (c *diskCluster) phase(name string, run func()) {
 	defer func() {
 		var free []int64
 		var rebuilt []string
-		for _, p := range c.nodes {
+		for _, p := range c.Nodes() {
 			g := c.gauges[p]
 			g.sample()
 			free = append(free, g.lowest.Load())
@@ -163,7 +163,7 @@ func (c *diskCluster) phase(name string, run func()) {
 				rebuilt = append(rebuilt, p.ID)
 			}
 		}
-		c.t.Logf("%-18s %5.1f s, least free MiB %v, slowest write %d ms, %d retries, rebuilt so far %v",
+		c.T().Logf("%-18s %5.1f s, least free MiB %v, slowest write %d ms, %d retries, rebuilt so far %v",
 			name, time.Since(began).Seconds(), free, c.slowest.Milliseconds(), c.retries, rebuilt)
 	}()
 	run()
@@ -173,22 +173,18 @@ func (c *diskCluster) phase(name string, run func()) {
 // describeNodes logs what takes up each disk, and shortens the nodes' logs, which a failed test prints afterwards.
 func (c *diskCluster) describeNodes() {
 	const logLines = 25
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		// The error is ignored, because du fails if a file disappears while it runs.
 		sizes, _ := exec.Command("du", "-am", "--max-depth=2", "--threshold=1M", p.Dir).Output()
 		_, report := p.Ready(context.Background())
-		c.t.Logf("%s uses %d MiB (du counts a file with several links only once):\n%s/readyz: %s",
-			p.ID, p.diskUsed(), strings.ReplaceAll(string(sizes), p.Dir, p.ID), report)
-		p.log.mu.Lock()
-		for range bytes.Count(p.log.buf.Bytes(), []byte("\n")) - logLines {
-			p.log.buf.ReadBytes('\n')
-		}
-		p.log.mu.Unlock()
+		c.T().Logf("%s uses %d MiB (du counts a file with several links only once):\n%s/readyz: %s",
+			p.ID, diskUsed(p), strings.ReplaceAll(string(sizes), p.Dir, p.ID), report)
+		p.Log().KeepLines(logLines)
 	}
 }
 
 // launch starts the given nodes without waiting for them.
-func (c *diskCluster) launch(nodes ...*Process) {
+func (c *diskCluster) launch(nodes ...*harness.Process) {
 	for _, p := range nodes {
 		p.Start()
 		delete(c.down, p)
@@ -197,11 +193,11 @@ func (c *diskCluster) launch(nodes ...*Process) {
 
 // start starts all nodes and waits until they are ready.
 func (c *diskCluster) start() {
-	c.launch(c.nodes...)
+	c.launch(c.Nodes()...)
 	c.WaitReady()
 }
 
-func (c *diskCluster) kill(nodes ...*Process) {
+func (c *diskCluster) kill(nodes ...*harness.Process) {
 	for _, p := range nodes {
 		p.Kill()
 		c.down[p] = true
@@ -209,51 +205,51 @@ func (c *diskCluster) kill(nodes ...*Process) {
 }
 
 func (c *diskCluster) checkRunning() {
-	c.t.Helper()
-	for _, p := range c.nodes {
+	c.T().Helper()
+	for _, p := range c.Nodes() {
 		if !p.Up() && !c.down[p] {
-			c.t.Fatalf("%s has exited by itself: %v", p.ID, p.err)
+			c.T().Fatalf("%s has exited by itself: %v", p.ID, p.ExitError())
 		}
 	}
 }
 
 // within waits until check returns nil. It fails the test when the limit has passed, or as soon as a node exits.
 func (c *diskCluster) within(limit time.Duration, what string, check func() error) {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
+	c.T().Helper()
+	ctx, cancel := context.WithTimeout(c.T().Context(), limit)
 	defer cancel()
-	err := poll(ctx, func() error {
+	err := harness.Poll(ctx, func() error {
 		c.checkRunning()
 		return check()
 	})
 	if err != nil {
-		c.t.Fatalf("while waiting up to %s for %s: %v", limit, what, err)
+		c.T().Fatalf("while waiting up to %s for %s: %v", limit, what, err)
 	}
 }
 
 // awaitEqual waits until all running nodes are ready, have a vote, and have the same checksum.
 func (c *diskCluster) awaitEqual() {
-	c.t.Helper()
+	c.T().Helper()
 	for _, p := range c.Up() {
 		c.within(c.patience, p.ID+" to catch up", func() error { return c.checkCaughtUp(p) })
 	}
-	var want Checksum
+	var want harness.Checksum
 	c.within(c.patience, "a checksum", func() error {
-		_, err := c.Leader().Do(requestContext(c.t), http.MethodPost, "/v1/cluster/checksum", nil, &want)
+		_, err := c.Leader().Do(harness.RequestContext(c.T()), http.MethodPost, "/v1/cluster/checksum", nil, &want)
 		return err
 	})
 	for _, p := range c.Up() {
 		c.within(c.patience, "the same checksum on "+p.ID, func() error {
-			return checkChecksum(requestContext(c.t), p.Client, want)
+			return harness.CheckChecksum(harness.RequestContext(c.T()), p.Client, want)
 		})
 	}
 }
 
-func (c *diskCluster) checkCaughtUp(p *Process) error {
-	if ready, report := p.Ready(c.t.Context()); !ready {
+func (c *diskCluster) checkCaughtUp(p *harness.Process) error {
+	if ready, report := p.Ready(c.T().Context()); !ready {
 		return errors.New(report)
 	}
-	view, err := c.Leader().Cluster(requestContext(c.t))
+	view, err := c.Leader().Cluster(harness.RequestContext(c.T()))
 	if err != nil {
 		return err
 	}
@@ -267,8 +263,8 @@ func (c *diskCluster) checkCaughtUp(p *Process) error {
 
 // backUp takes a backup from p and returns its file, which the next backup replaces. If meanwhile is not nil, it is
 // called repeatedly while the backup runs.
-func (c *diskCluster) backUp(p *Process, meanwhile func()) (file string) {
-	c.t.Helper()
+func (c *diskCluster) backUp(p *harness.Process, meanwhile func()) (file string) {
+	c.T().Helper()
 	file = filepath.Join(c.scratch, "file.backup")
 	os.Remove(file)
 	var (
@@ -277,18 +273,18 @@ func (c *diskCluster) backUp(p *Process, meanwhile func()) (file string) {
 		command sync.WaitGroup
 	)
 	defer command.Wait()
-	running, cancel := context.WithTimeout(c.t.Context(), 2*c.patience)
+	running, cancel := context.WithTimeout(c.T().Context(), 2*c.patience)
 	defer cancel()
 	command.Go(func() {
 		defer cancel()
-		out, err = exec.CommandContext(running, p.args[0], "backup", file, "--endpoints", p.URL).CombinedOutput()
+		out, err = exec.CommandContext(running, p.Program(), "backup", file, "--endpoints", p.URL).CombinedOutput()
 	})
 	for meanwhile != nil && running.Err() == nil {
 		meanwhile()
 	}
 	command.Wait()
 	if err != nil {
-		c.t.Fatalf("cannot take a backup from %s: %v\n%s", p.ID, err, out)
+		c.T().Fatalf("cannot take a backup from %s: %v\n%s", p.ID, err, out)
 	}
 	return file
 }
@@ -296,5 +292,5 @@ func (c *diskCluster) backUp(p *Process, meanwhile func()) (file string) {
 // checkBackup takes a backup from the leader and verifies it.
 func (c *diskCluster) checkBackup() {
 	p := c.Leader()
-	p.command("backup", "verify", c.backUp(p, nil))
+	p.Run("backup", "verify", c.backUp(p, nil))
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var (
@@ -70,7 +72,7 @@ func (c *diskCluster) operate(data *bulkSet) {
 		write := func() { c.overwrite(data, bulkBatch/8) }
 		leader, followers := c.Roles()
 		c.backUp(followers[0], write)
-		leader.command("backup", "verify", c.backUp(leader, write))
+		leader.Run("backup", "verify", c.backUp(leader, write))
 	})
 	followers := c.Followers()
 	c.phase("follower down", func() { c.leaveBehind(followers[0], data) })
@@ -80,7 +82,7 @@ func (c *diskCluster) operate(data *bulkSet) {
 		c.awaitEqual()
 	})
 	c.phase("replace a node", func() {
-		followers[1].stopAndErase()
+		stopAndErase(followers[1])
 		c.launch(followers[1])
 		c.overwrite(data, data.count/16)
 		c.awaitEqual()
@@ -88,7 +90,7 @@ func (c *diskCluster) operate(data *bulkSet) {
 }
 
 // leaveBehind kills p, and writes until p needs a snapshot that differs from its own data throughout.
-func (c *diskCluster) leaveBehind(p *Process, data *bulkSet) {
+func (c *diskCluster) leaveBehind(p *harness.Process, data *bulkSet) {
 	c.kill(p)
 	c.overwrite(data, data.count/8)
 	c.turnLogOver()
@@ -96,10 +98,10 @@ func (c *diskCluster) leaveBehind(p *Process, data *bulkSet) {
 
 // awaitGraphs waits until every node has indexed all vectors of s, so that the graphs take their share of the disks.
 func (c *diskCluster) awaitGraphs(s *bulkSet) {
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		c.within(2*c.patience, "the graph of "+p.ID, func() error {
-			var got collection
-			_, err := p.Do(requestContext(c.t), http.MethodGet, "/v1/vector/"+s.name, nil, &got)
+			var got harness.Collection
+			_, err := p.Do(harness.RequestContext(c.T()), http.MethodGet, "/v1/vector/"+s.name, nil, &got)
 			if err == nil && (int(got.Count) != s.count || got.Unindexed > 0) {
 				return fmt.Errorf("it has %d of %d vectors, and %d are not indexed", got.Count, s.count, got.Unindexed)
 			}
@@ -112,11 +114,11 @@ func (c *diskCluster) awaitGraphs(s *bulkSet) {
 // nodes may have no reason to warn.
 func (c *diskCluster) awaitVacuumWarning() {
 	c.within(20*time.Second, "a warning that a vacuum would not fit", func() error {
-		for _, p := range c.nodes {
-			if _, report := p.Ready(c.t.Context()); strings.Contains(report, "vacuum") {
+		for _, p := range c.Nodes() {
+			if _, report := p.Ready(c.T().Context()); strings.Contains(report, "vacuum") {
 				return nil
 			}
 		}
-		return fmt.Errorf("none of the %d nodes mentions a vacuum in /readyz", len(c.nodes))
+		return fmt.Errorf("none of the %d nodes mentions a vacuum in /readyz", len(c.Nodes()))
 	})
 }

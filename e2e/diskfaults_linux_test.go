@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 )
 
 var diskFaults = flag.Bool("disk-faults", false, "run the tests in which nodes are short of disk space")
@@ -33,8 +36,8 @@ func TestDiskFitsInstall(t *testing.T) {
 			// Only the follower under test can run short of space.
 			leader, followers := c.Roles()
 			late := followers[0]
-			leader.resizeDisk(8 * data)
-			followers[1].resizeDisk(8 * data)
+			resizeDisk(leader, 8*data)
+			resizeDisk(followers[1], 8*data)
 			c.phase("load", func() { c.load(rows, data) })
 			c.awaitEqual()
 			c.backUp(late, nil) // A backup leaves the follower with a snapshot of its own.
@@ -50,7 +53,7 @@ func TestDiskFitsInstall(t *testing.T) {
 			if c.gauges[late].rebuilt.Load() {
 				t.Errorf("%s has rebuilt itself, although its disk is large enough to install a snapshot", late.ID)
 			}
-			c.checkNeverRebuilt(t)
+			c.CheckNeverRebuilt(t)
 		})
 	}
 }
@@ -62,13 +65,13 @@ func TestDiskOfFollowerRunsOut(t *testing.T) {
 	for _, variant := range []string{"running", "restarted", "erased"} {
 		t.Run(variant, func(t *testing.T) {
 			c, rows := newTmpfsCluster(t, 3, recommendedDisk(data)), bulkRows("data")
-			small := c.nodes[2]
-			small.resizeDisk(smallSize)
+			small := c.Nodes()[2]
+			resizeDisk(small, smallSize)
 			c.start()
 			c.write(bulkSQL("CREATE TABLE IF NOT EXISTS kept AS SELECT 1 a"))
 			if c.Leader() == small {
-				small.command("cluster", "lead", c.nodes[0].ID, "--endpoints", small.URL)
-				c.target = c.nodes[0]
+				small.Run("cluster", "lead", c.Nodes()[0].ID, "--endpoints", small.URL)
+				c.target = c.Nodes()[0]
 			}
 			c.phase("load", func() {
 				c.load(rows, 40)
@@ -84,7 +87,7 @@ func TestDiskOfFollowerRunsOut(t *testing.T) {
 			c.phase("recover", func() {
 				c.write(bulkSQL("DROP TABLE IF EXISTS data"))
 				if variant == "erased" {
-					small.stopAndErase()
+					stopAndErase(small)
 					c.launch(small)
 				}
 				c.awaitEqual()
@@ -94,12 +97,12 @@ func TestDiskOfFollowerRunsOut(t *testing.T) {
 }
 
 // awaitUnready waits until p responds and reports that it is not ready.
-func (c *diskCluster) awaitUnready(p *Process) {
+func (c *diskCluster) awaitUnready(p *harness.Process) {
 	c.within(c.patience, p.ID+" to report that it is not ready", func() error {
-		if ready, _ := p.Ready(c.t.Context()); ready {
+		if ready, _ := p.Ready(c.T().Context()); ready {
 			return errors.New("it is ready")
 		}
-		return c.healthy(requestContext(c.t), p)
+		return healthy(harness.RequestContext(c.T()), c.Processes, p)
 	})
 }
 
@@ -112,22 +115,22 @@ func TestDiskFitsUpdates(t *testing.T) {
 
 func testDiskFitsUpdates(t *testing.T, data, size int) {
 	c, rows := newTmpfsCluster(t, 1, size), bulkRows("data")
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	c.start()
 	c.phase("load", func() { c.load(rows, data) })
 	for range 2 {
 		c.phase("overwrite", func() { c.overwrite(rows, rows.count) })
 		c.phase("back up", func() { c.backUp(p, func() { c.overwrite(rows, bulkBatch) }) })
-		if failures := metricValue(t, p, "kissvdb_snapshot_failures_total"); failures > 0 {
+		if failures := harness.MetricValue(t, p, "kissvdb_snapshot_failures_total"); failures > 0 {
 			t.Errorf("%v snapshots have failed", failures)
 		}
 		c.phase("kill and restart", func() {
 			c.overwrite(rows, rows.count/8)
 			const digest = "SELECT count(*), sum(id * unicode(hex(substr(b, 1, 1)))) FROM data"
-			before := p.query(t, digest, 0)
+			before := p.Query(t, digest, 0)
 			c.kill(p)
 			c.start()
-			if after := p.query(t, digest, 0); after != before {
+			if after := p.Query(t, digest, 0); after != before {
 				t.Errorf("the restart has changed the table's digest from %s to %s", before, after)
 			}
 			c.overwrite(rows, bulkBatch)
@@ -149,20 +152,20 @@ func TestDiskFitsBackup(t *testing.T) {
 	})
 	t.Run("continuous", func(t *testing.T) {
 		c := fill(t)
-		p, target := c.nodes[0], filepath.Join(c.scratch, "continuous")+"/"
-		last := p.offset(t)
+		p, target := c.Nodes()[0], filepath.Join(c.scratch, "continuous")+"/"
+		last := p.Offset(t)
 		// The backup is enabled only now, so that it has to begin with a snapshot on the full disk.
-		p.stop()
-		p.args = append(p.args, "--backup-to", target)
+		p.Stop()
+		p.AddFlags("--backup-to", target)
 		c.start()
 		c.within(c.patience, "the continuous backup", func() error {
-			if saved := uint64(metricValue(t, p, "kissvdb_backup_offset")); saved < last {
+			if saved := uint64(harness.MetricValue(t, p, "kissvdb_backup_offset")); saved < last {
 				return fmt.Errorf("it has reached offset %d of %d", saved, last)
 			}
 			return nil
 		})
-		p.stop()
-		p.command("backup", "verify", target, "--replay")
+		p.Stop()
+		p.Run("backup", "verify", target, "--replay")
 	})
 }
 
@@ -180,9 +183,9 @@ func TestDiskIsFreedByDeletes(t *testing.T) {
 // without any further write.
 func TestDiskIsFreedByLowerRetention(t *testing.T) {
 	c, data := newTmpfsCluster(t, 1, 500), bulkKeys("data")
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	startWith := func(segments int) {
-		p.environ = []string{"WAL_SEGMENT_MAX_BYTES=8388608", fmt.Sprint("WAL_RETENTION_SEGMENTS=", segments)}
+		p.SetEnv("WAL_SEGMENT_MAX_BYTES=8388608", fmt.Sprint("WAL_RETENTION_SEGMENTS=", segments))
 		c.start()
 	}
 	startWith(1000)
@@ -192,10 +195,10 @@ func TestDiskIsFreedByLowerRetention(t *testing.T) {
 			return c.extend(data, bulkBatch)
 		})
 	})
-	full := p.diskUsed()
-	p.stop()
+	full := diskUsed(p)
+	p.Stop()
 	startWith(2)
-	c.phase("free", func() { c.awaitUsed(full * 2 / 3) })
+	c.phase("free", func() { awaitUsed(c.Processes, full*2/3) })
 	c.phase("resume", c.awaitWrites)
 }
 
@@ -204,8 +207,8 @@ func TestDiskIsFreedByLowerRetention(t *testing.T) {
 func TestDiskFitsUpgrade(t *testing.T) {
 	const data, size = 620, 1200
 	c, values := newTmpfsCluster(t, 1, size), bulkKeys("data")
-	p := c.nodes[0]
-	p.args[0] = buildCommit(t, "3d27cda").program()
+	p := c.Nodes()[0]
+	p.SetProgram(release.BuildCommit(t, "3d27cda").Program())
 	c.start()
 	c.phase("load", func() {
 		// The old release refuses writes now and then, until it has shortened its log and its history.
@@ -219,7 +222,7 @@ func TestDiskFitsUpgrade(t *testing.T) {
 		c.overwrite(values, values.items(8))
 		c.load(values, values.mib()+2)
 	}
-	c.phase("upgrade", func() { c.replace(p, tree{bin: buildDir()}) })
+	c.phase("upgrade", func() { c.Replace(p, harness.Program(t)) })
 	c.phase("write", write)
 	c.phase("back up", c.checkBackup)
 	c.phase("write again", write)
@@ -245,27 +248,27 @@ func TestDiskFitsLargeUpdate(t *testing.T) {
 func TestDiskTooFullToStart(t *testing.T) {
 	const size = 700
 	c, rows := newTmpfsCluster(t, 1, size), bulkRows("data")
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	c.start()
 	c.load(rows, 60)
 	c.backUp(p, nil)
 	const count = "SELECT count(*) FROM data"
-	want := p.query(t, count, 0)
-	p.stop()
+	want := p.Query(t, count, 0)
+	p.Stop()
 	if err := os.Remove(filepath.Join(p.Dir, "sqlite", "rustkiss.db")); err != nil {
 		t.Fatal(err)
 	}
-	p.resizeDisk(p.diskUsed() + 2)
+	resizeDisk(p, diskUsed(p)+2)
 	c.launch(p)
 	c.within(c.patience, "a failed start", func() error {
-		if !p.log.contains("restarting the node") {
-			return errNotYet
+		if !p.Log().Contains("restarting the node") {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	p.resizeDisk(size)
+	resizeDisk(p, size)
 	c.awaitEqual()
-	if got := p.query(t, count, 0); got != want {
+	if got := p.Query(t, count, 0); got != want {
 		t.Errorf("the table has %s, want %s", got, want)
 	}
 }
@@ -274,11 +277,11 @@ func TestDiskTooFullToStart(t *testing.T) {
 // space, and can take that node's directory back. It also needs -release.
 func TestDiskSnapshotsServeLastRelease(t *testing.T) {
 	c, values, rows := newTmpfsCluster(t, 3, 2000), bulkKeys("data"), bulkRows("data")
-	before := buildRelease(t)
-	old := c.nodes[2]
-	old.args[0] = before.program()
-	c.nodes[0].resizeDisk(640)
-	c.nodes[1].resizeDisk(640)
+	before := release.BuildLast(t)
+	old := c.Nodes()[2]
+	old.SetProgram(before.Program())
+	resizeDisk(c.Nodes()[0], 640)
+	resizeDisk(c.Nodes()[1], 640)
 	c.start()
 	c.awaitEqual()
 	c.kill(old)
@@ -292,9 +295,9 @@ func TestDiskSnapshotsServeLastRelease(t *testing.T) {
 	if runs, _ := filepath.Glob(filepath.Join(old.Dir, "state", "*.run")); len(runs) < 2 {
 		t.Errorf("%s has not received an incremental snapshot: it has the runs %v", old.ID, runs)
 	}
-	c.replace(c.nodes[0], before)
+	c.Replace(c.Nodes()[0], before.Program())
 	c.awaitEqual()
-	if c.gauges[c.nodes[0]].rebuilt.Load() {
+	if c.gauges[c.Nodes()[0]].rebuilt.Load() {
 		t.Error("the last release has refused the directory")
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -105,7 +107,7 @@ func bulkVectors(name string) *bulkSet {
 // send sends a write to the leader, and repeats it while the cluster is unavailable, as during an election. It returns
 // an error only if the write is refused for lack of space. Any other error fails the test.
 func (c *diskCluster) send(r bulkRequest) (refusal error) {
-	c.t.Helper()
+	c.T().Helper()
 	began := time.Now()
 	c.within(c.patience, "an answer to "+r.path, func() error {
 		if c.target == nil || !c.target.Up() {
@@ -113,14 +115,14 @@ func (c *diskCluster) send(r bulkRequest) (refusal error) {
 		}
 		client := *c.target.Client
 		client.Header = r.header
-		_, err := client.Do(requestContext(c.t), r.method, r.path, r.body, nil)
-		var f *Failure
+		_, err := client.Do(harness.RequestContext(c.T()), r.method, r.path, r.body, nil)
+		var f *harness.Failure
 		switch {
 		case err == nil || checkInsufficientStorage(err, "") == nil:
 			refusal = err
 			return nil
 		case errors.As(err, &f) && f.Status != http.StatusServiceUnavailable && f.Status != http.StatusGatewayTimeout:
-			c.t.Fatalf("%s %s has failed: %v", r.method, r.path, err)
+			c.T().Fatalf("%s %s has failed: %v", r.method, r.path, err)
 		}
 		c.target = nil
 		c.retries++
@@ -132,10 +134,10 @@ func (c *diskCluster) send(r bulkRequest) (refusal error) {
 
 // write sends writes that must not be refused.
 func (c *diskCluster) write(requests ...bulkRequest) {
-	c.t.Helper()
+	c.T().Helper()
 	for _, r := range requests {
 		if err := c.send(r); err != nil {
-			c.t.Fatalf("%s %s was refused, although the disks should be large enough for it: %v", r.method, r.path, err)
+			c.T().Fatalf("%s %s was refused, although the disks should be large enough for it: %v", r.method, r.path, err)
 		}
 	}
 }
@@ -156,17 +158,17 @@ func (c *diskCluster) extend(s *bulkSet, n int) (refusal error) {
 
 // load extends s to the given number of MiB.
 func (c *diskCluster) load(s *bulkSet, mib int) {
-	c.t.Helper()
+	c.T().Helper()
 	for want := s.items(mib); s.count < want; {
 		if err := c.extend(s, min(bulkBatch, want-s.count)); err != nil {
-			c.t.Fatalf("a write was refused after %d of %d MiB: %v", s.mib(), mib, err)
+			c.T().Fatalf("a write was refused after %d of %d MiB: %v", s.mib(), mib, err)
 		}
 	}
 }
 
 // overwrite replaces n different items of s in random order.
 func (c *diskCluster) overwrite(s *bulkSet, n int) {
-	c.t.Helper()
+	c.T().Helper()
 	for ids := range slices.Chunk(rand.Perm(s.count)[:min(n, s.count)], bulkBatch) {
 		c.write(s.put(ids))
 	}
@@ -175,12 +177,12 @@ func (c *diskCluster) overwrite(s *bulkSet, n int) {
 // turnLogOver overwrites a few keys until the log of each running node is too small to hold all these writes. A node
 // that was down in the meantime then needs a snapshot. Keys are used because SQL statements hardly grow the log.
 func (c *diskCluster) turnLogOver() {
-	c.t.Helper()
+	c.T().Helper()
 	padding, written := bulkKeys("padding"), 0
 	c.load(padding, 1)
 	for _, p := range c.Up() {
 		c.within(2*c.patience, p.ID+" to compact its log", func() error {
-			if size := int(metricValue(c.t, p, "kissvdb_raft_log_bytes")) >> 20; size >= written*9/10 {
+			if size := int(harness.MetricValue(c.T(), p, "kissvdb_raft_log_bytes")) >> 20; size >= written*9/10 {
 				for range 8 {
 					c.overwrite(padding, padding.count)
 					written++
@@ -195,7 +197,7 @@ func (c *diskCluster) turnLogOver() {
 // writeUntilFull calls write until it has been refused for c.fullAfter on end, because a node may still free space
 // after the first refusal. The last refusal must contain the given advice.
 func (c *diskCluster) writeUntilFull(advice string, write func() (refusal error)) {
-	c.t.Helper()
+	c.T().Helper()
 	var refusal error
 	accepted := time.Now()
 	c.within(10*c.patience, "full disks", func() error {
@@ -207,22 +209,22 @@ func (c *diskCluster) writeUntilFull(advice string, write func() (refusal error)
 		}
 		return nil
 	})
-	c.t.Log(refusal)
+	c.T().Log(refusal)
 	if checkInsufficientStorage(refusal, advice) != nil {
-		c.t.Errorf("the refusal does not mention %q", advice)
+		c.T().Errorf("the refusal does not mention %q", advice)
 	}
 }
 
 // fillWith extends s until the disks are full. The refusal must contain the given advice.
 func (c *diskCluster) fillWith(s *bulkSet, advice string) {
-	c.t.Helper()
+	c.T().Helper()
 	c.writeUntilFull(advice, func() error { return c.extend(s, bulkBatch) })
-	c.t.Logf("the disks are full with %d MiB in %q", s.mib(), s.name)
+	c.T().Logf("the disks are full with %d MiB in %q", s.mib(), s.name)
 }
 
 // deleteQuarter deletes a random quarter of a set of keys.
 func (c *diskCluster) deleteQuarter(s *bulkSet) {
-	c.t.Helper()
+	c.T().Helper()
 	for ids := range slices.Chunk(rand.Perm(s.count)[:s.count/4], bulkBatch) {
 		var deletes []any
 		for _, id := range ids {
@@ -235,7 +237,7 @@ func (c *diskCluster) deleteQuarter(s *bulkSet) {
 // awaitWrites waits until writes have been accepted for two seconds on end. A single write would prove little, because
 // a new leader accepts writes until it has learned how much space the members have.
 func (c *diskCluster) awaitWrites() {
-	c.t.Helper()
+	c.T().Helper()
 	probe, refused := bulkKeys("probe"), time.Now()
 	c.within(resumeLimit, "writes to resume", func() error {
 		err := c.send(probe.put([]int{0}))

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 	"github.com/kissvdb/kissvdb/e2e/wan"
 )
 
@@ -19,51 +21,52 @@ const (
 )
 
 // startLedByFirst starts three nodes with a short log and the given settings, and makes the first node the leader.
-func (c *diskCluster) startLedByFirst(settings ...string) (leader, other, late *Process) {
-	for _, p := range c.nodes {
-		p.environ = append([]string{"RAFT_LOG_MAX_BYTES=16777216"}, settings...)
+func (c *diskCluster) startLedByFirst(settings ...string) (leader, other, late *harness.Process) {
+	for _, p := range c.Nodes() {
+		p.SetEnv("RAFT_LOG_MAX_BYTES=16777216")
+		p.AddEnv(settings...)
 	}
 	c.start()
-	c.lead(c.nodes[0])
-	return c.nodes[0], c.nodes[1], c.nodes[2]
+	c.lead(c.Nodes()[0])
+	return c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
 }
 
-func (c *diskCluster) lead(p *Process) {
-	p.command("cluster", "lead", p.ID, "--endpoints", p.URL)
+func (c *diskCluster) lead(p *harness.Process) {
+	p.Run("cluster", "lead", p.ID, "--endpoints", p.URL)
 	c.target = p
 }
 
 // resumeWith starts p, which the cluster needs for a majority, and writes through each running node.
-func (c *diskCluster) resumeWith(p *Process) {
+func (c *diskCluster) resumeWith(p *harness.Process) {
 	others := c.Up()
 	c.launch(p)
 	for _, through := range append(others, p) {
 		c.phase("write through "+through.ID, func() {
 			c.within(c.patience, "a write through "+through.ID, func() error {
-				_, _, err := through.Set(requestContext(c.t), "resumed", through.ID)
+				_, _, err := through.Set(harness.RequestContext(c.T()), "resumed", through.ID)
 				return err
 			})
 		})
 	}
 	c.awaitEqual()
 	if c.gauges[p].rebuilt.Load() {
-		c.t.Errorf("%s has given up its data", p.ID)
+		c.T().Errorf("%s has given up its data", p.ID)
 	}
 }
 
 // snapshotTwice leaves p with two current snapshots, which share their files.
-func (c *diskCluster) snapshotTwice(p *Process) {
+func (c *diskCluster) snapshotTwice(p *harness.Process) {
 	for range 2 {
 		c.awaitEqual()
 		c.backUp(p, nil)
 	}
 }
 
-func (c *diskCluster) awaitLog(p *Process, message string) {
-	c.t.Helper()
+func (c *diskCluster) awaitLog(p *harness.Process, message string) {
+	c.T().Helper()
 	c.within(c.patience, fmt.Sprintf("%s to log %q", p.ID, message), func() error {
-		if !p.log.contains(message) {
-			return errNotYet
+		if !p.Log().Contains(message) {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
@@ -79,7 +82,7 @@ func TestDiskOfNeededVoter(t *testing.T) {
 			c.load(rows, data)
 			c.snapshotTwice(late)
 			c.kill(late)
-			late.resizeDisk(uint64(2*data + 360)) // The table and its snapshot leave about 340 MiB free.
+			resizeDisk(late, uint64(2*data+360)) // The table and its snapshot leave about 340 MiB free.
 			c.overwrite(rows, bulkBatch)
 			c.turnLogOver()
 			c.kill(leader)
@@ -108,14 +111,14 @@ func TestDiskLastEntryMakesRoom(t *testing.T) {
 }
 
 // killAfterDrop leaves the cluster in need of a voter whose log ends with the deletion of a large table.
-func (c *diskCluster) killAfterDrop() (late *Process) {
+func (c *diskCluster) killAfterDrop() (late *harness.Process) {
 	leader, _, late := c.startLedByFirst()
 	c.load(bulkRows("dropped"), 300)
 	c.snapshotTwice(late)
 	c.target = late // The voter answers once it has applied the statement, and is killed before its next snapshot.
 	c.write(bulkSQL("DROP TABLE IF EXISTS dropped"))
 	c.kill(late)
-	late.resizeDisk(800)
+	resizeDisk(late, 800)
 	c.load(bulkKeys("data"), 300)
 	c.turnLogOver()
 	c.kill(leader)
@@ -126,7 +129,7 @@ func (c *diskCluster) killAfterDrop() (late *Process) {
 // would take a minute on its link, during which the cluster could not write.
 func TestDiskReplayBeatsThinLink(t *testing.T) {
 	c := newTmpfsCluster(t, 3, 2000)
-	network := c.separate(wan.Shape{})
+	network := c.Separate(wan.Shape{})
 	_, other, late := c.startLedByFirst()
 	c.load(bulkRows("data"), 120)
 	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS counts(n)"))
@@ -143,14 +146,14 @@ func TestDiskReplayBeatsThinLink(t *testing.T) {
 	c.kill(other)
 	c.patience *= 2
 	c.resumeWith(late)
-	if late.log.contains(installMessage) {
+	if late.Log().Contains(installMessage) {
 		t.Errorf("%s has received a snapshot, although the log has its entries", late.ID)
 	}
 }
 
 // outgrow leaves the third node behind with a disk that can hold the cluster's snapshot, but cannot restore it.
-func (c *diskCluster) outgrow() (small *Process) {
-	c.nodes[2].resizeDisk(600)
+func (c *diskCluster) outgrow() (small *harness.Process) {
+	resizeDisk(c.Nodes()[2], 600)
 	leader, other, small := c.startLedByFirst()
 	rows := bulkRows("data")
 	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS kept AS SELECT 1 a"))
@@ -173,7 +176,7 @@ func TestDiskRefusesOversizedSnapshot(t *testing.T) {
 	c := newTmpfsCluster(t, 3, 3000)
 	small := c.outgrow()
 	c.awaitLog(small, "refusing the leader's snapshot")
-	if small.log.contains(vacateMessage) {
+	if small.Log().Contains(vacateMessage) {
 		t.Fatalf("%s has deleted its database", small.ID)
 	}
 	c.write(bulkSQL("DROP TABLE IF EXISTS data"))
@@ -185,25 +188,25 @@ func TestDiskRefusesOversizedSnapshot(t *testing.T) {
 func TestDiskStrandedNodeRecovers(t *testing.T) {
 	for _, remedy := range []string{"drop", "enlarge"} {
 		t.Run(remedy, func(t *testing.T) {
-			c, before := newTmpfsCluster(t, 3, 3000), buildCommit(t, "fb9f638")
-			current := c.nodes[0].args[0]
-			for _, p := range c.nodes {
-				p.args[0] = before.program()
+			c, before := newTmpfsCluster(t, 3, 3000), release.BuildCommit(t, "fb9f638")
+			current := c.Nodes()[0].Program()
+			for _, p := range c.Nodes() {
+				p.SetProgram(before.Program())
 			}
 			small := c.outgrow()
 			c.awaitLog(small, "failed to restore snapshot")
 			c.kill(small)
-			small.args[0] = current
+			small.SetProgram(current)
 			c.launch(small)
-			waitReadyz(t, small.Client, false, "has no room to restore its snapshot")
-			_, _, err := small.Get(requestContext(t), "padding0", "")
-			if f, ok := errors.AsType[*Failure](err); !ok || f.Status != http.StatusServiceUnavailable {
+			harness.WaitReadyz(t, small.Client, false, "has no room to restore its snapshot")
+			_, _, err := small.Get(harness.RequestContext(t), "padding0", "")
+			if f, ok := errors.AsType[*harness.Failure](err); !ok || f.Status != http.StatusServiceUnavailable {
 				t.Errorf("a read on a node without data returned %v", err)
 			}
 			if remedy == "drop" {
 				c.write(bulkSQL("DROP TABLE IF EXISTS data"))
 			} else {
-				small.resizeDisk(3000)
+				resizeDisk(small, 3000)
 			}
 			c.phase("recover", c.awaitEqual)
 			if remedy == "enlarge" && c.gauges[small].rebuilt.Load() {

@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // beginExport requests the rows of a query as NDJSON, and returns the unread response.
-func beginExport(t *testing.T, p *Process, query string) *http.Response {
+func beginExport(t *testing.T, p *harness.Process, query string) *http.Response {
 	body := strings.NewReader(fmt.Sprintf(`{"sql":%q}`, query))
 	req, err := http.NewRequestWithContext(t.Context(), "POST", p.URL+"/v1/sql/query", body)
 	if err != nil {
@@ -32,19 +34,19 @@ func beginExport(t *testing.T, p *Process, query string) *http.Response {
 // TestDiskOutranksExport reads a table slowly but steadily, while updates write more than the disk holds. The export must
 // end with an error before any write is refused, and its node must keep its data.
 func TestDiskOutranksExport(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) (_ *diskCluster, reader *Process, rounds int){
-		"tight": func(t *testing.T) (*diskCluster, *Process, int) {
+	for name, start := range map[string]func(*testing.T) (_ *diskCluster, reader *harness.Process, rounds int){
+		"tight": func(t *testing.T) (*diskCluster, *harness.Process, int) {
 			c := newSQLVolumeCluster(t, 100)
-			return c, c.nodes[0], 4
+			return c, c.Nodes()[0], 4
 		},
-		"follower": func(t *testing.T) (*diskCluster, *Process, int) {
+		"follower": func(t *testing.T) (*diskCluster, *harness.Process, int) {
 			c := newTmpfsCluster(t, 3, 640)
 			_, follower, _ := c.startLedByFirst()
 			return c, follower, 18
 		},
-		"volume of follower": func(t *testing.T) (*diskCluster, *Process, int) {
+		"volume of follower": func(t *testing.T) (*diskCluster, *harness.Process, int) {
 			c := newSQLVolumeCluster(t, 1024, 1024, 100)
-			return c, c.nodes[2], 4
+			return c, c.Nodes()[2], 4
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,12 +77,12 @@ func TestDiskOutranksSort(t *testing.T) {
 	c, rows := newSQLVolumeCluster(t, 100), bulkRows("rows")
 	c.load(rows, 45)
 	c.within(c.patience, "the WAL to shrink", func() error {
-		if info, err := os.Stat(filepath.Join(sqlVolumeOf(c.nodes[0]), "sql.db-wal")); err != nil || info.Size() > 1<<20 {
-			return errNotYet
+		if info, err := os.Stat(filepath.Join(sqlVolumeOf(c.Nodes()[0]), "sql.db-wal")); err != nil || info.Size() > 1<<20 {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	export := beginExport(t, c.nodes[0], "SELECT * FROM rows ORDER BY b")
+	export := beginExport(t, c.Nodes()[0], "SELECT * FROM rows ORDER BY b")
 	defer export.Body.Close()
 	c.load(rows, 50)
 	if export.StatusCode != http.StatusInsufficientStorage {

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // These are the messages that a node logs when a committed statement has not fitted on its disk, and when it gives up
@@ -32,7 +34,7 @@ func TestDiskSnapshotEndsReplay(t *testing.T) {
 	c.turnLogOver()
 	c.kill(leader)
 	c.relaunchIntoWait(late)
-	late.resizeDisk(late.diskUsed() + 230)
+	resizeDisk(late, diskUsed(late)+230)
 	c.expectDeletes()
 	c.awaitLog(late, giveUpMessage)
 	c.expectRecovery(late)
@@ -59,10 +61,10 @@ func TestDiskVacateEndsReplay(t *testing.T) {
 }
 
 // commitOversized commits an INSERT of 120 MB, and returns once p, which has 90 MiB free, has begun to apply the commit.
-func (c *diskCluster) commitOversized(p *Process) {
+func (c *diskCluster) commitOversized(p *harness.Process) {
 	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS oversized(b)"))
 	c.awaitEqual()
-	p.resizeDisk(p.diskUsed() + 90)
+	resizeDisk(p, diskUsed(p)+90)
 	insert := bulkSQL("INSERT INTO oversized SELECT randomblob(1000000) FROM generate_series(1, 120)")
 	insert.header = http.Header{"Kiss-Statement-Timeout": {"60000"}, "Idempotency-Key": {"oversized"}}
 	c.write(insert)
@@ -70,11 +72,9 @@ func (c *diskCluster) commitOversized(p *Process) {
 }
 
 // relaunchIntoWait starts p with 90 MiB free, and returns once its replay has reached the oversized statement.
-func (c *diskCluster) relaunchIntoWait(p *Process) {
-	p.resizeDisk(p.diskUsed() + 90)
-	p.log.mu.Lock()
-	p.log.buf.Reset()
-	p.log.mu.Unlock()
+func (c *diskCluster) relaunchIntoWait(p *harness.Process) {
+	resizeDisk(p, diskUsed(p)+90)
+	p.Log().Clear()
 	c.launch(p)
 	c.awaitLog(p, rerunMessage)
 }
@@ -82,9 +82,9 @@ func (c *diskCluster) relaunchIntoWait(p *Process) {
 // expectDeletes checks that each running node acknowledges a delete within replayPause. A majority that is below its
 // reserve accepts no other writes.
 func (c *diskCluster) expectDeletes() {
-	c.t.Helper()
+	c.T().Helper()
 	c.phase("resume", func() {
-		ctx, cancel := context.WithTimeout(c.t.Context(), replayPause)
+		ctx, cancel := context.WithTimeout(c.T().Context(), replayPause)
 		defer cancel()
 		c.within(replayPause, "a delete through each node", func() error {
 			for _, p := range c.Up() {
@@ -98,13 +98,13 @@ func (c *diskCluster) expectDeletes() {
 }
 
 // expectRecovery gives p ample space, and checks that it has the cluster's data without a restart or a rebuild.
-func (c *diskCluster) expectRecovery(p *Process) {
-	c.t.Helper()
-	p.resizeDisk(3000)
+func (c *diskCluster) expectRecovery(p *harness.Process) {
+	c.T().Helper()
+	resizeDisk(p, 3000)
 	c.awaitWrites()
 	c.write(bulkSQL("CREATE TABLE IF NOT EXISTS later AS SELECT 1 a"))
 	c.awaitEqual()
-	if c.gauges[p].rebuilt.Load() || p.log.contains("restarting the node") {
-		c.t.Errorf("%s has restarted or has given up its data", p.ID)
+	if c.gauges[p].rebuilt.Load() || p.Log().Contains("restarting the node") {
+		c.T().Errorf("%s has restarted or has given up its data", p.ID)
 	}
 }

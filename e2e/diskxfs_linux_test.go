@@ -6,11 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // onXFS is like onExt4 for XFS.
-func onXFS(c *diskCluster, p *Process, size int) {
+func onXFS(c *diskCluster, p *harness.Process, size int) {
 	const script = `truncate -s "$2"M "$0" && mkfs.xfs -q "$0" && mount -o loop "$0" "$1" && rm "$0"`
 	c.mountImage(p, size, script)
 }
@@ -22,8 +23,8 @@ func TestDiskOnXFS(t *testing.T) {
 		t.Skip("needs -disk-faults")
 	}
 	c := newDiskCluster(t, 1, 4096, onXFS)
-	p := c.nodes[0]
-	p.environ = []string{"RAFT_LOG_MAX_BYTES=33554432"}
+	p := c.Nodes()[0]
+	p.SetEnv("RAFT_LOG_MAX_BYTES=33554432")
 	c.start()
 	rows, vectors := bulkRows("rows"), bulkVectors("vectors")
 	c.load(rows, 264) // Snapshots do not append patches to the copy of a smaller database.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // document is a document in the response to a find request.
@@ -21,17 +23,17 @@ type document struct {
 }
 
 // findAll pages through all documents that match filter, once m has applied offset.
-func (m *Member) findAll(collection string, offset uint64, filter any) []document {
-	m.cluster.t.Helper()
+func findAll(m *harness.Member, collection string, offset uint64, filter any) []document {
+	m.T().Helper()
 	var all []document
 	for query := map[string]any{"filter": filter, "limit": 7}; ; {
 		var page struct {
 			Documents []document
 			Next      string
 		}
-		path := fmt.Sprintf("/v1/doc/%s/find?%s", collection, atLeast(offset))
-		if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, path, query, &page); err != nil {
-			m.cluster.t.Fatal(err)
+		path := fmt.Sprintf("/v1/doc/%s/find?%s", collection, harness.AtLeast(offset))
+		if _, err := m.Client.Do(harness.RequestContext(m.T()), http.MethodPost, path, query, &page); err != nil {
+			m.T().Fatal(err)
 		}
 		all = append(all, page.Documents...)
 		if page.Next == "" {
@@ -42,10 +44,10 @@ func (m *Member) findAll(collection string, offset uint64, filter any) []documen
 }
 
 // sendUntilAnswered retries a write until it is answered. The write must be safe to apply twice.
-func sendUntilAnswered(ctx context.Context, c *Client, method, path string, body any) error {
+func sendUntilAnswered(ctx context.Context, c *harness.Client, method, path string, body any) error {
 	for {
 		_, err := c.Do(ctx, method, path, body, nil)
-		var refused *Failure
+		var refused *harness.Failure
 		if err == nil || !errors.As(err, &refused) || refused.Status != http.StatusServiceUnavailable && refused.Status != http.StatusGatewayTimeout {
 			return err
 		}
@@ -56,7 +58,7 @@ func sendUntilAnswered(ctx context.Context, c *Client, method, path string, body
 // killed. Afterwards every node must find exactly what was written, even after restoring a snapshot.
 func TestDocumentsThroughFailover(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs())
+	c := harness.Start(t, 3, harness.SmallLogs())
 	leader, followers := c.Roles()
 	const writers, rounds = 3, 80
 	// written[w] maps the id of each document of writer w to its field n.
@@ -74,17 +76,17 @@ func TestDocumentsThroughFailover(t *testing.T) {
 				var err error
 				switch i % 5 {
 				case 0:
-					err = sendUntilAnswered(c.ctx(), client, http.MethodDelete, path, nil)
+					err = sendUntilAnswered(c.Context(), client, http.MethodDelete, path, nil)
 					delete(written[w], id)
 				case 1:
-					err = sendUntilAnswered(c.ctx(), client, http.MethodPut, "/v1/state/"+key, map[string]any{"value": doc})
+					err = sendUntilAnswered(c.Context(), client, http.MethodPut, "/v1/state/"+key, map[string]any{"value": doc})
 					written[w][id] = i
 				case 2:
 					batch := map[string]any{"atomic": true, "operations": []any{map[string]any{"key": key, "value": doc}}}
-					err = sendUntilAnswered(c.ctx(), client, http.MethodPost, "/v1/state/batch_put", batch)
+					err = sendUntilAnswered(c.Context(), client, http.MethodPost, "/v1/state/batch_put", batch)
 					written[w][id] = i
 				default:
-					err = sendUntilAnswered(c.ctx(), client, http.MethodPut, path, doc)
+					err = sendUntilAnswered(c.Context(), client, http.MethodPut, path, doc)
 					written[w][id] = i
 				}
 				if err != nil {
@@ -100,39 +102,39 @@ func TestDocumentsThroughFailover(t *testing.T) {
 	leader.Kill()
 	wg.Wait()
 	leader.Restart()
-	offset := followers[0].set("last", "1")
+	offset := followers[0].MustSet("last", "1")
 	c.WaitApplied(offset)
 	for _, m := range c.Running() {
 		for w := range writers {
 			checkFound(t, m, offset, fmt.Sprint(w), written[w])
 		}
-		if got, want := m.searchWriters(offset), leader.searchWriters(offset); got != want || !strings.Contains(got, "highlights") {
+		if got, want := searchWriters(m, offset), searchWriters(leader, offset); got != want || !strings.Contains(got, "highlights") {
 			t.Errorf("%s finds\n%s, but %s finds\n%s", m.ID, got, leader.ID, want)
 		}
 	}
 }
 
 // searchWriters returns the response to a ranked search, once m has applied offset.
-func (m *Member) searchWriters(offset uint64) string {
-	m.cluster.t.Helper()
+func searchWriters(m *harness.Member, offset uint64) string {
+	m.T().Helper()
 	var answer json.RawMessage
 	query := map[string]any{"text": "0 2", "facets": []string{"n", "writer"}, "highlight": true}
-	if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, "/v1/doc/c/search?"+atLeast(offset), query, &answer); err != nil {
-		m.cluster.t.Fatal(err)
+	if _, err := m.Client.Do(harness.RequestContext(m.T()), http.MethodPost, "/v1/doc/c/search?"+harness.AtLeast(offset), query, &answer); err != nil {
+		m.T().Fatal(err)
 	}
 	return string(answer)
 }
 
 // checkFound checks that m returns exactly the documents of the given writer, both from a find with a
 // filter and in the "docidx:" key that indexes the field "writer".
-func checkFound(t *testing.T, m *Member, offset uint64, writer string, written map[string]int) {
+func checkFound(t *testing.T, m *harness.Member, offset uint64, writer string, written map[string]int) {
 	t.Helper()
 	ids := slices.Sorted(maps.Keys(written))
 	var want, got []string
 	for _, id := range ids {
 		want = append(want, fmt.Sprintf(`%s {"n":%d,"writer":"%s"}`, id, written[id], writer))
 	}
-	for _, d := range m.findAll("c", offset, map[string]any{"writer": writer, "n": map[string]any{"$gte": 0}}) {
+	for _, d := range findAll(m, "c", offset, map[string]any{"writer": writer, "n": map[string]any{"$gte": 0}}) {
 		got = append(got, d.ID+" "+string(d.Doc))
 	}
 	if !slices.Equal(got, want) {
@@ -142,7 +144,7 @@ func checkFound(t *testing.T, m *Member, offset uint64, writer string, written m
 		Value    struct{ IDs []string }
 		Revision uint64
 	}
-	if _, err := m.Client.Do(requestContext(t), http.MethodGet, "/v1/state/docidx:c:writer:"+writer, nil, &item); err != nil {
+	if _, err := m.Client.Do(harness.RequestContext(t), http.MethodGet, "/v1/state/docidx:c:writer:"+writer, nil, &item); err != nil {
 		t.Fatal(err)
 	}
 	if !slices.Equal(item.Value.IDs, ids) || item.Revision != 1 {

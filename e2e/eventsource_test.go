@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 // downtime is how long all nodes stay down. It outlasts a browser's first attempts to reconnect.
@@ -32,15 +34,15 @@ func TestStreamsOverAnOutage(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")
 	}
-	c := StartProcesses(t, 3)
+	c := harness.StartProcesses(t, 3)
 	saw := &receivedIDs{ids: map[string][]string{}}
 	const query = "/v1/stream?key_prefix=seen/"
 	var pages []string
 	for _, kind := range proxyKinds {
-		pages = append(pages, startProxy(t, kind.name, c.urls()).URL+query)
+		pages = append(pages, startProxy(t, kind.name, c.URLs()).URL+query)
 	}
 	browseStreams(t, saw, pages)
-	startPrinter(t, saw, "requests", "python3", "../docs/examples/stream.py", pages[0])
+	startPrinter(t, saw, "requests", "python3", harness.Path("docs/examples/stream.py"), pages[0])
 	startPrinter(t, saw, "urllib", "python3", "testdata/streams/with_urllib.py", pages[0])
 	startPrinter(t, saw, "r3labs/sse", buildStreams(t), pages[0])
 
@@ -48,7 +50,7 @@ func TestStreamsOverAnOutage(t *testing.T) {
 	write := func() {
 		t.Helper()
 		for i := range 20 {
-			_, offset, err := c.Leader().Set(requestContext(t), fmt.Sprintf("seen/%d", i), "mañana")
+			_, offset, err := c.Leader().Set(harness.RequestContext(t), fmt.Sprintf("seen/%d", i), "mañana")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,16 +59,16 @@ func TestStreamsOverAnOutage(t *testing.T) {
 		clienttest.WaitFor(t, "every client to see every event", func() error { return saw.all(len(pages)+3, want) })
 	}
 	write()
-	for _, node := range c.nodes {
+	for _, node := range c.Nodes() {
 		node.Signal(syscall.SIGTERM)
 	}
-	for _, node := range c.nodes {
-		if err := node.Wait(requestTimeout); err != nil {
+	for _, node := range c.Nodes() {
+		if err := node.Wait(harness.RequestTimeout); err != nil {
 			t.Errorf("%s ended with %v", node.ID, err)
 		}
 	}
 	time.Sleep(downtime)
-	for _, node := range c.nodes {
+	for _, node := range c.Nodes() {
 		node.Start()
 	}
 	c.WaitReady()
@@ -108,7 +110,7 @@ func startPrinter(t *testing.T, saw *receivedIDs, name string, command ...string
 	cmd := exec.Command(command[0], command[1:]...)
 	cert, _ := writeCertificate(t, t.TempDir())
 	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+cert, "REQUESTS_CA_BUNDLE="+cert)
-	cmd.Stderr = newTail(t)
+	cmd.Stderr = harness.NewLog(t)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +147,7 @@ func browseStreams(t *testing.T, saw *receivedIDs, urls []string) {
 		}
 	}))
 	t.Cleanup(page.Close)
-	startChromium(t).open(page.URL + "/#" + url.PathEscape(strings.Join(urls, " ")))
+	browser.Start(t).Open(page.URL + "/#" + url.PathEscape(strings.Join(urls, " ")))
 }
 
 // buildStreams compiles the client that uses r3labs/sse, as a module of its own.
@@ -160,7 +162,7 @@ func buildStreams(t *testing.T) string {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{{"mod", "init", "streams"}, {"get", "github.com/r3labs/sse/v2@v2.10.0"}, {"build", "-o", "streams"}} {
-		cmd := exec.CommandContext(requestContext(t), "go", args...)
+		cmd := exec.CommandContext(harness.RequestContext(t), "go", args...)
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("go %v: %v\n%s", args, err, out)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 // TestEventSourceLosesItsNode checks that a browser's EventSource misses no change if its node is killed
@@ -15,22 +17,22 @@ import (
 // opens one stream in Chromium, behind a proxy, for each way of choosing the starting point.
 func TestEventSourceLosesItsNode(t *testing.T) {
 	t.Parallel()
-	browser, c := startChromium(t), StartProcesses(t, 3)
+	browser, c := browser.Start(t), harness.StartProcesses(t, 3)
 	leader, followers := c.Roles()
-	if _, _, err := followers[0].Set(requestContext(t), "unselected", "v"); err != nil {
+	if _, _, err := followers[0].Set(harness.RequestContext(t), "unselected", "v"); err != nil {
 		t.Fatal(err)
 	}
-	var upstream atomic.Pointer[Process]
+	var upstream atomic.Pointer[harness.Process]
 	upstream.Store(followers[0])
-	page := browser.open(startStreamProxy(t, &upstream))
+	page := browser.Open(startStreamProxy(t, &upstream))
 	starts := []string{
 		"", "since=0", "since=1", "since=oldest", "lastEventId=1",
 		"since=now", "since=now&progress=1", "since=now&progress=1&strict=1", "since=now&consistency=linearizable",
 		"snapshot=1", "snapshot=1&progress=1", "snapshot=1&limit=5",
 	}
-	page.eval(`window.seen = {}`)
+	page.Eval(`window.seen = {}`)
 	for _, start := range starts {
-		page.eval(fmt.Sprintf(`(start => {
+		page.Eval(fmt.Sprintf(`(start => {
 			const source = new EventSource('/v1/stream?collection=c&' + start);
 			source.onopen = () => { seen[start] ??= 'open'; };
 			source.onmessage = () => { seen[start] += ' message'; };
@@ -41,7 +43,7 @@ func TestEventSourceLosesItsNode(t *testing.T) {
 		t.Helper()
 		clienttest.WaitFor(t, "every stream to have seen: "+want, func() error {
 			for _, start := range starts {
-				if got := page.eval(fmt.Sprintf(`String(seen[%q])`, start)); got != want {
+				if got := page.Eval(fmt.Sprintf(`String(seen[%q])`, start)); got != want {
 					return fmt.Errorf("%q has seen: %s", start, got)
 				}
 			}
@@ -50,7 +52,7 @@ func TestEventSourceLosesItsNode(t *testing.T) {
 	}
 	write := func(id string) {
 		t.Helper()
-		if _, err := leader.Do(requestContext(t), "PUT", "/v1/doc/c/"+id, struct{}{}, nil); err != nil {
+		if _, err := leader.Do(harness.RequestContext(t), "PUT", "/v1/doc/c/"+id, struct{}{}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -65,10 +67,10 @@ func TestEventSourceLosesItsNode(t *testing.T) {
 
 // startStreamProxy returns the URL of an empty page whose origin forwards streams to upstream.
 // It speaks HTTP/2, because a browser opens only six HTTP/1 connections to a host.
-func startStreamProxy(t *testing.T, upstream *atomic.Pointer[Process]) string {
+func startStreamProxy(t *testing.T, upstream *atomic.Pointer[harness.Process]) string {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") })
-	mux.Handle("/v1/stream", proxyTo(upstream))
+	mux.Handle("/v1/stream", harness.ProxyTo(upstream))
 	proxy := httptest.NewUnstartedServer(mux)
 	proxy.EnableHTTP2 = true
 	proxy.StartTLS()

@@ -9,10 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
-
-const exampleKey = "the-API-key-of-the-cluster-of-an-example"
 
 // serveExample makes a copy of a web page in docs/examples that uses the given nodes, and starts its login
 // server. It returns the path of the page and the URL of the login server.
@@ -22,10 +20,10 @@ func serveExample(t *testing.T, name string, nodes []string) (file, url string) 
 		t.Skip("node is not installed")
 	}
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../docs/examples/"+name)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(harness.Path("docs/examples/"+name))); err != nil {
 		t.Fatal(err)
 	}
-	page, list := readPage(t, "docs/examples/"+name+"/index.html"), regexp.MustCompile(`const nodes = \[.*\];`)
+	page, list := harness.ReadFile(t, "docs/examples/"+name+"/index.html"), regexp.MustCompile(`const nodes = \[.*\];`)
 	if !list.MatchString(page) {
 		t.Fatal("the page has no list of nodes")
 	}
@@ -36,7 +34,7 @@ func serveExample(t *testing.T, name string, nodes []string) (file, url string) 
 	}
 
 	login := exec.CommandContext(t.Context(), "node", filepath.Join(dir, "login.mjs"))
-	login.Env, login.Stderr = []string{"RUSTKISS_API_KEY=" + exampleKey, "PORT=0"}, t.Output()
+	login.Env, login.Stderr = []string{"RUSTKISS_API_KEY=" + harness.APIKey, "PORT=0"}, t.Output()
 	output, err := login.StdoutPipe()
 	if err == nil {
 		err = login.Start()
@@ -50,24 +48,4 @@ func serveExample(t *testing.T, name string, nodes []string) (file, url string) 
 		t.Fatalf("the login has not started: %v", err)
 	}
 	return file, url
-}
-
-// follow clicks an element that leads to another page.
-func (p *tab) follow(selector string) {
-	p.t.Helper()
-	p.load(func() { p.eval("document.querySelector('" + selector + "').click()") })
-	if p.interrupted() {
-		p.reload()
-	}
-}
-
-// waitFor waits until an expression is true.
-func (p *tab) waitFor(what, expression string) {
-	p.t.Helper()
-	clienttest.WaitFor(p.t, what, func() error {
-		if p.eval(expression) != "true" {
-			return fmt.Errorf("the console shows %q", p.lines())
-		}
-		return nil
-	})
 }

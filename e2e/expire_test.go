@@ -11,14 +11,15 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
 // checkExpired reads c's stream from the beginning until every key in want has expired. It checks that each
 // key was deleted once, with the reason "ttl", and not before its deadline in want.
-func checkExpired(t *testing.T, c *Client, want map[string]int64) {
+func checkExpired(t *testing.T, c *harness.Client, want map[string]int64) {
 	t.Helper()
-	s, err := c.Stream(requestContext(t), 0)
+	s, err := c.Stream(harness.RequestContext(t), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,26 +57,26 @@ func checkExpired(t *testing.T, c *Client, want map[string]int64) {
 
 func TestExpireOnce(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	want := map[string]int64{}
 	for i := range 100 {
-		m := c.members[i%3]
+		m := c.Members()[i%3]
 		ttl := uint64(i%5) * 100
-		item, _, err := m.Put(c.ctx(), fmt.Sprintf("k%d", i), Put{Value: []byte("1"), TTL: &ttl})
-		c.must(err)
+		item, _, err := m.Put(c.Context(), fmt.Sprintf("k%d", i), harness.Put{Value: []byte("1"), TTL: &ttl})
+		c.Must(err)
 		want[item.Key] = *item.ExpiresAt
 	}
-	kept := c.Leader().set("kept", "v")
-	for _, m := range c.members {
+	kept := c.Leader().MustSet("kept", "v")
+	for _, m := range c.Members() {
 		checkExpired(t, m.Client, want)
 	}
-	for _, m := range c.members {
-		_, _, err := m.Get(c.ctx(), "k4", atLeast(kept))
-		var f *Failure
+	for _, m := range c.Members() {
+		_, _, err := m.Get(c.Context(), "k4", harness.AtLeast(kept))
+		var f *harness.Failure
 		if !errors.As(err, &f) || f.Status != http.StatusNotFound {
 			t.Errorf("%s still answers an expired key: %v", m.ID, err)
 		}
-		m.expect("kept", "v", kept)
+		m.Expect("kept", "v", kept)
 	}
 }
 
@@ -83,24 +84,24 @@ func TestExpireOnce(t *testing.T) {
 // exactly once.
 func TestExpireOverLeaderKill(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3)
+	c := harness.StartProcesses(t, 3)
 	leader := c.Leader()
 	want := map[string]int64{}
 	for i := range 60 {
 		ttl := 500 + uint64(i)*30
-		item, _, err := leader.Put(requestContext(t), fmt.Sprintf("k%d", i), Put{Value: []byte("1"), TTL: &ttl})
+		item, _, err := leader.Put(harness.RequestContext(t), fmt.Sprintf("k%d", i), harness.Put{Value: []byte("1"), TTL: &ttl})
 		if err != nil {
 			t.Fatal(err)
 		}
 		want[item.Key] = *item.ExpiresAt
 	}
 	clienttest.WaitFor(t, "the first key to expire", func() error {
-		_, _, err := leader.Get(requestContext(t), "k0", "")
-		var f *Failure
+		_, _, err := leader.Get(harness.RequestContext(t), "k0", "")
+		var f *harness.Failure
 		if errors.As(err, &f) && f.Status == http.StatusNotFound {
 			return nil
 		}
-		return errNotYet
+		return harness.ErrNotYet
 	})
 	leader.Kill()
 	for _, p := range c.Up() {
@@ -115,29 +116,29 @@ func TestExpireOverLeaderKill(t *testing.T) {
 // their time to live, and their deadlines must be reported in the time that most members agree on.
 func TestExpireWithWrongClock(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 		if id == "n1" {
 			h.Wall = func() time.Time { return time.Now().Add(time.Hour) }
 		}
 	}})
 	for _, id := range []string{"n1", "n2", "n1"} {
-		c.transferLeadership(id)
+		transferLeadership(c, id)
 		began := time.Now()
 		short, long := uint64(300), uint64(10*60_000)
-		kept, _, err := c.members[2].Put(c.ctx(), "long", Put{Value: []byte("1"), TTL: &long})
-		c.must(err)
+		kept, _, err := c.Members()[2].Put(c.Context(), "long", harness.Put{Value: []byte("1"), TTL: &long})
+		c.Must(err)
 		put := time.UnixMilli(*kept.ExpiresAt - int64(long))
 		if put.Before(began.Add(-10*time.Second)) || time.Until(put) > 10*time.Second {
 			t.Errorf("with %s leading, the deadline counts from %s", id, put)
 		}
-		item, offset, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
-		c.must(err)
+		item, offset, err := c.Members()[2].Put(c.Context(), "short", harness.Put{Value: []byte("1"), TTL: &short})
+		c.Must(err)
 		// The next event is the expiry of the short-lived key.
 		c.WaitApplied(offset + 1)
 		if early := time.Until(time.UnixMilli(*item.ExpiresAt)); early > 10*time.Second {
 			t.Errorf("with %s leading, a key went %s early", id, early)
 		}
-		c.members[2].expectExists("long", offset+1)
+		expectExists(c.Members()[2], "long", offset+1)
 	}
 }
 
@@ -146,18 +147,18 @@ func TestExpireWithWrongClock(t *testing.T) {
 func TestExpireAfterClockJump(t *testing.T) {
 	t.Parallel()
 	var jump atomic.Int64
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 		if id == "n1" {
 			h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 		}
 	}})
-	c.transferLeadership("n2")
+	transferLeadership(c, "n2")
 	ttl := uint64(10 * 60_000)
-	_, _, err := c.members[2].Put(c.ctx(), "k", Put{Value: []byte("1"), TTL: &ttl})
-	c.must(err)
+	_, _, err := c.Members()[2].Put(c.Context(), "k", harness.Put{Value: []byte("1"), TTL: &ttl})
+	c.Must(err)
 	jump.Store(int64(time.Hour))
-	c.transferLeadership("n1")
-	c.members[2].expectExists("k", c.members[2].set("other", "v"))
+	transferLeadership(c, "n1")
+	expectExists(c.Members()[2], "k", c.Members()[2].MustSet("other", "v"))
 }
 
 // TestExpireWithMostClocksWrong sets two of three clocks an hour ahead, either from the start or later.
@@ -171,35 +172,35 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 			if fromStart {
 				jump.Store(int64(time.Hour))
 			}
-			c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+			c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 				if id != "n3" {
 					h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 				}
 			}})
 			ten := uint64(10 * 60_000)
-			_, _, err := c.members[2].Put(c.ctx(), "ten minutes", Put{Value: []byte("1"), TTL: &ten})
-			c.must(err)
+			_, _, err := c.Members()[2].Put(c.Context(), "ten minutes", harness.Put{Value: []byte("1"), TTL: &ten})
+			c.Must(err)
 			jump.Store(int64(time.Hour))
 			check := func() {
 				t.Helper()
 				short := uint64(300)
-				_, offset, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
-				c.must(err)
+				_, offset, err := c.Members()[2].Put(c.Context(), "short", harness.Put{Value: []byte("1"), TTL: &short})
+				c.Must(err)
 				// The next event is the expiry of the key.
 				c.WaitApplied(offset + 1)
-				c.members[2].expectExists("ten minutes", offset+1)
+				expectExists(c.Members()[2], "ten minutes", offset+1)
 			}
 			for _, id := range []string{"n1", "n2", "n3", "n1"} {
-				c.transferLeadership(id)
+				transferLeadership(c, id)
 				check()
 			}
-			for _, m := range c.members {
+			for _, m := range c.Members() {
 				m.Stop()
 			}
-			for _, m := range c.members {
+			for _, m := range c.Members() {
 				m.Restart()
 			}
-			c.nodes.WaitReady()
+			c.WaitReady()
 			check()
 		})
 	}
@@ -211,26 +212,26 @@ func TestExpireAfterDowntime(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64
 	began := time.Now()
-	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(_ string, h *node.Hooks) {
 		since := time.Duration(off.Load())
 		h.Wall = func() time.Time { return time.Now().Add(since) }
 		h.Boot, h.Steady = since.String(), func() time.Duration { return time.Since(began) }
 	}})
 	for key, hours := range map[string]uint64{"an hour": 1, "two days": 48} {
 		ttl := hours * 3600_000
-		_, _, err := c.members[0].Put(c.ctx(), key, Put{Value: []byte("1"), TTL: &ttl})
-		c.must(err)
+		_, _, err := c.Members()[0].Put(c.Context(), key, harness.Put{Value: []byte("1"), TTL: &ttl})
+		c.Must(err)
 	}
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		m.Stop()
 	}
 	off.Store(int64(24 * time.Hour))
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		m.Restart()
 	}
 	c.WaitApplied(3)
-	c.members[0].expectExists("two days", 3)
-	if _, _, err := c.members[0].Get(c.ctx(), "an hour", ""); err == nil {
+	expectExists(c.Members()[0], "two days", 3)
+	if _, _, err := c.Members()[0].Get(c.Context(), "an hour", ""); err == nil {
 		t.Error("a key of an hour is there after a day")
 	}
 }
@@ -240,16 +241,16 @@ func TestExpireAfterDowntime(t *testing.T) {
 func TestWrongClockIsReported(t *testing.T) {
 	t.Parallel()
 	var jump atomic.Int64
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 		if id == "n1" {
 			h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 		}
 	}})
 	for _, wrong := range []time.Duration{-time.Hour, 0} {
 		jump.Store(int64(wrong))
-		for _, m := range c.members {
-			c.wait(m.ID+" to judge its clock", func() error {
-				ready, text := m.Ready(c.ctx())
+		for _, m := range c.Members() {
+			c.WaitFor(m.ID+" to judge its clock", func() error {
+				ready, text := m.Ready(c.Context())
 				if told := strings.Contains(text, "clock ok, warning: the clock of this machine is 1h0m0s behind"); !ready || told != (wrong != 0 && m.ID == "n1") {
 					return errors.New(text)
 				}

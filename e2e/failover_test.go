@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // trials sets the number of failovers per test. A large value turns the tests into a benchmark:
@@ -38,7 +39,7 @@ type write struct{ sent, took time.Duration }
 const writersPerNode = 4
 
 // startLoad starts a load whose connections pause after each write.
-func startLoad(nodes []*Client, pause time.Duration) *load {
+func startLoad(nodes []*harness.Client, pause time.Duration) *load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &load{began: time.Now(), cancel: cancel}
 	var key atomic.Uint64
@@ -123,13 +124,13 @@ func (o outages) String() string {
 
 // measure writes through the clients while the callback lose takes the leader down, and returns how long
 // the writes were interrupted. It fails the test if any client sees an error.
-func measure(t *testing.T, clients []*Client, lose func()) outage {
+func measure(t *testing.T, clients []*harness.Client, lose func()) outage {
 	t.Helper()
 	l := startLoad(clients, 0)
 	since := func(at time.Time) func() error {
 		return func() error {
 			if l.accepted(at) == 0 {
-				return errNotYet
+				return harness.ErrNotYet
 			}
 			return nil
 		}
@@ -147,12 +148,12 @@ func measure(t *testing.T, clients []*Client, lose func()) outage {
 
 // loseLeader measures failovers in a cluster of processes. In each trial, the callback lose takes the
 // leader down, and the callback restore brings it back.
-func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
-	c := StartProcesses(t, 3)
+func loseLeader(t *testing.T, lose func(*harness.Process), restore func(*harness.Process)) {
+	c := harness.StartProcesses(t, 3)
 	var all outages
 	for range *trials {
 		leader, followers := c.Roles()
-		var others []*Client
+		var others []*harness.Client
 		for _, p := range followers {
 			others = append(others, p.Client)
 		}
@@ -167,8 +168,8 @@ func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 // process is killed, in which case the kernel resets its connections.
 func TestFailoverKill(t *testing.T) {
 	t.Parallel()
-	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGKILL) }, func(p *Process) {
-		<-p.done
+	loseLeader(t, func(p *harness.Process) { p.Signal(syscall.SIGKILL) }, func(p *harness.Process) {
+		<-p.Exited()
 		p.Start()
 	})
 }
@@ -177,8 +178,8 @@ func TestFailoverKill(t *testing.T) {
 // SIGTERM, and transfers leadership before it exits.
 func TestFailoverTerm(t *testing.T) {
 	t.Parallel()
-	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGTERM) }, func(p *Process) {
-		if err := p.Wait(requestTimeout); err != nil {
+	loseLeader(t, func(p *harness.Process) { p.Signal(syscall.SIGTERM) }, func(p *harness.Process) {
+		if err := p.Wait(harness.RequestTimeout); err != nil {
 			t.Error(err)
 		}
 		p.Start()
@@ -189,24 +190,24 @@ func TestFailoverTerm(t *testing.T) {
 // process is frozen, which they can detect only by a timeout.
 func TestFailoverStop(t *testing.T) {
 	t.Parallel()
-	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGSTOP) }, func(p *Process) { p.Signal(syscall.SIGCONT) })
+	loseLeader(t, func(p *harness.Process) { p.Signal(syscall.SIGSTOP) }, func(p *harness.Process) { p.Signal(syscall.SIGCONT) })
 }
 
 // TestFailoverCut checks that writes through the followers continue without errors when the leader is
 // partitioned from all other nodes.
 func TestFailoverCut(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, productionTimeouts)
+	c := harness.Start(t, 3, productionTimeouts)
 	var all outages
 	for range *trials {
 		leader, followers := c.Roles()
-		var others []*Client
+		var others []*harness.Client
 		for _, m := range followers {
 			others = append(others, m.Client)
 		}
 		all = append(all, measure(t, others, func() { c.Partition(leader) }))
 		c.Heal(leader)
-		waitReadyz(t, leader.Client, true, "")
+		harness.WaitReadyz(t, leader.Client, true, "")
 	}
 	t.Logf("\n%s", all)
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // fewFiles is the file limit of a node in TestLowFileLimit, unless KISSVDB_FILES sets another.
@@ -30,21 +30,21 @@ func TestLowFileLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := newProcesses(t, 3, "--sqlite-enabled")
-	for _, p := range c.nodes {
-		p.args = append([]string{"/bin/sh", "-c", fmt.Sprintf(`ulimit -S -n 128 && ulimit -H -n %d && exec "$0" "$@"`, limit)}, p.args...)
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
+	for _, p := range c.Nodes() {
+		p.SetWrapper("/bin/sh", "-c", fmt.Sprintf(`ulimit -S -n 128 && ulimit -H -n %d && exec "$0" "$@"`, limit))
 	}
-	c.start()
+	c.Start()
 	collections := limit + limit/2
-	n1 := c.nodes[0]
-	concurrently(t, collections, func(i int) error {
-		_, err := n1.Do(requestContext(t), http.MethodPost, fmt.Sprintf("/v1/vector/c%d", i), map[string]any{"dim": 2, "metric": "cosine"}, nil)
+	n1 := c.Nodes()[0]
+	harness.Concurrently(t, collections, func(i int) error {
+		_, err := n1.Do(harness.RequestContext(t), http.MethodPost, fmt.Sprintf("/v1/vector/c%d", i), map[string]any{"dim": 2, "metric": "cosine"}, nil)
 		return err
 	})
 	fill := func(id string) {
 		t.Helper()
-		concurrently(t, collections, func(i int) error {
-			_, err := n1.Do(requestContext(t), http.MethodPost, fmt.Sprintf("/v1/vector/c%d/upsert", i), map[string]any{"id": id, "vector": []int{1, i}}, nil)
+		harness.Concurrently(t, collections, func(i int) error {
+			_, err := n1.Do(harness.RequestContext(t), http.MethodPost, fmt.Sprintf("/v1/vector/c%d/upsert", i), map[string]any{"id": id, "vector": []int{1, i}}, nil)
 			return err
 		})
 	}
@@ -55,7 +55,7 @@ func TestLowFileLimit(t *testing.T) {
 	if streams < limit/4 {
 		t.Errorf("%d streams with %d files", streams, limit)
 	}
-	fresh := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: requestTimeout}
+	fresh := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.RequestTimeout}
 	for _, path := range []string{"/livez", "/readyz", "/v1/health", "/v1/cluster", "/v1/metrics"} {
 		var body []byte
 		// Retry, because a node is not ready during an election.
@@ -75,21 +75,21 @@ func TestLowFileLimit(t *testing.T) {
 			t.Error("the metrics do not know the limit")
 		}
 	}
-	n1 = c.nodes[1]
+	n1 = c.Nodes()[1]
 	fill("beside the streams")
 	closeStreams()
 
-	wiped := c.nodes[2]
+	wiped := c.Nodes()[2]
 	wiped.Kill()
 	if err := os.RemoveAll(wiped.Dir); err != nil {
 		t.Fatal(err)
 	}
 	wiped.Start()
 	c.WaitReady()
-	for _, p := range c.nodes[:2] {
+	for _, p := range c.Nodes()[:2] {
 		// A vacuum triggers a snapshot, which the node loads when it restarts.
 		clienttest.WaitFor(t, "a vacuum", func() error {
-			_, err := p.Do(requestContext(t), http.MethodPost, "/v1/vector/c1/vacuum", nil, nil)
+			_, err := p.Do(harness.RequestContext(t), http.MethodPost, "/v1/vector/c1/vacuum", nil, nil)
 			return err
 		})
 		p.Kill()
@@ -99,33 +99,8 @@ func TestLowFileLimit(t *testing.T) {
 	fill("after")
 }
 
-// concurrently calls fn for all numbers below n, several at a time.
-func concurrently(t *testing.T, n int, fn func(i int) error) {
-	t.Helper()
-	const workers = 16
-	failed := make(chan error, workers)
-	for w := range workers {
-		go func() {
-			for i := w; i < n; i += workers {
-				if err := fn(i); err != nil {
-					failed <- fmt.Errorf("%d: %w", i, err)
-					return
-				}
-			}
-			failed <- nil
-		}()
-	}
-	var errs []error
-	for range workers {
-		errs = append(errs, <-failed)
-	}
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // exhaustStreams opens streams until the node refuses more, and returns how many it accepted.
-func exhaustStreams(t *testing.T, p *Process, most int) (streams int, closeStreams context.CancelFunc) {
+func exhaustStreams(t *testing.T, p *harness.Process, most int) (streams int, closeStreams context.CancelFunc) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)

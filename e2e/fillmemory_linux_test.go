@@ -10,19 +10,21 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var fillMemory = flag.Bool("fill-memory", false, "run the slow tests that fill the memory of small nodes")
 
 // startSmall starts a single node with a memory limit in MiB.
-func startSmall(t *testing.T, limit int) (*Processes, *Process) {
+func startSmall(t *testing.T, limit int) (*harness.Processes, *harness.Process) {
 	if !*fillMemory {
 		t.Skip("needs -fill-memory")
 	}
-	c := newProcesses(t, 1)
-	p := c.nodes[0]
-	p.environ = append(p.environ, fmt.Sprint("GOMEMLIMIT=", limit, "MiB"))
-	c.start()
+	c := harness.NewProcesses(t, 1)
+	p := c.Nodes()[0]
+	p.AddEnv(fmt.Sprint("GOMEMLIMIT=", limit, "MiB"))
+	c.Start()
 	return c, p
 }
 
@@ -48,19 +50,19 @@ func untilError(count int, do func(i int) error) error {
 }
 
 // awaitStoreTime waits until the store's time has advanced by d.
-func (p *Process) awaitStoreTime(d time.Duration) {
-	p.t.Helper()
-	_, offset, err := p.Put(requestContext(p.t), "timer", Put{Value: []byte("1"), TTL: new(uint64(d.Milliseconds()))})
+func awaitStoreTime(p *harness.Process, d time.Duration) {
+	p.T().Helper()
+	_, offset, err := p.Put(harness.RequestContext(p.T()), "timer", harness.Put{Value: []byte("1"), TTL: new(uint64(d.Milliseconds()))})
 	if err != nil {
-		p.t.Fatal(err)
+		p.T().Fatal(err)
 	}
-	stream, err := p.Stream(p.t.Context(), offset)
+	stream, err := p.Stream(p.T().Context(), offset)
 	if err != nil {
-		p.t.Fatal(err)
+		p.T().Fatal(err)
 	}
 	defer stream.Close()
 	if _, err := stream.Next(); err != nil {
-		p.t.Fatalf("the timer has not expired: %v", err)
+		p.T().Fatalf("the timer has not expired: %v", err)
 	}
 }
 
@@ -70,14 +72,14 @@ func TestUploadsEvictNoKey(t *testing.T) {
 	const keys, uploads, uploadBytes = 25_000, 90, 1_000_000
 	_, p := startSmall(t, 128)
 	add := func(i int) error {
-		keyed := Client{URL: p.URL, HTTP: p.HTTP, Header: http.Header{"Idempotency-Key": {fmt.Sprintf("%036d", i)}}}
-		_, err := keyed.Do(requestContext(t), http.MethodPost, "/v1/state/sum/add", map[string]int{"by": 1}, nil)
+		keyed := harness.Client{URL: p.URL, HTTP: p.HTTP, Header: http.Header{"Idempotency-Key": {fmt.Sprintf("%036d", i)}}}
+		_, err := keyed.Do(harness.RequestContext(t), http.MethodPost, "/v1/state/sum/add", map[string]int{"by": 1}, nil)
 		return err
 	}
 	if err := untilError(keys, add); err != nil {
 		t.Fatal(err)
 	}
-	p.awaitStoreTime(90 * time.Second) // Younger keys are kept in any case.
+	awaitStoreTime(p, 90*time.Second) // Younger keys are kept in any case.
 
 	address := strings.TrimPrefix(p.URL, "http://")
 	unfinished := fmt.Appendf(nil, "PUT /v1/state/upload HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\n"+
@@ -92,15 +94,15 @@ func TestUploadsEvictNoKey(t *testing.T) {
 		defer conn.Close()
 		uploaders.Go(func() { _, _ = conn.Write(unfinished) }) // The node may end a stalled upload.
 	}
-	p.awaitStoreTime(15 * time.Second)
+	awaitStoreTime(p, 15*time.Second)
 
-	if left := metricValue(t, p, "kissvdb_idempotency_keys"); left != keys {
+	if left := harness.MetricValue(t, p, "kissvdb_idempotency_keys"); left != keys {
 		t.Errorf("%.0f of %d idempotency keys are left", left, keys)
 	}
 	if err := add(0); err != nil {
 		t.Fatal(err)
 	}
-	if sum, _, err := p.Get(requestContext(t), "sum", ""); err != nil || string(sum.Value) != fmt.Sprint(keys) {
+	if sum, _, err := p.Get(harness.RequestContext(t), "sum", ""); err != nil || string(sum.Value) != fmt.Sprint(keys) {
 		t.Errorf("after %d adds and a retry, the sum is %s: %v", keys, sum.Value, err)
 	}
 }
@@ -110,11 +112,11 @@ func TestUploadsEvictNoKey(t *testing.T) {
 const programMiB = 60
 
 // checkPeak checks that the process has stayed within a memory limit in MiB.
-func (p *Process) checkPeak(limit int64) {
-	p.t.Helper()
-	peak := procCounter(p.cmd.Process.Pid, "status", "VmHWM") >> 10
-	if p.t.Log("the peak is", peak, "MiB"); peak > limit+programMiB {
-		p.t.Errorf("with a limit of %d MiB, the node has used %d", limit, peak)
+func checkPeak(p *harness.Process, limit int64) {
+	p.T().Helper()
+	peak := harness.ProcCounter(p.PID(), "status", "VmHWM") >> 10
+	if p.T().Log("the peak is", peak, "MiB"); peak > limit+programMiB {
+		p.T().Errorf("with a limit of %d MiB, the node has used %d", limit, peak)
 	}
 }
 
@@ -128,14 +130,14 @@ func TestOverwritesAreNotData(t *testing.T) {
 			body := map[string]string{"value": strings.Repeat("x", 512<<10)}
 			for _, keys := range []int{values, 8, values} {
 				err := untilError(values, func(i int) error {
-					_, err := p.Do(requestContext(t), http.MethodPut, fmt.Sprint(path, i%keys), body, nil)
+					_, err := p.Do(harness.RequestContext(t), http.MethodPut, fmt.Sprint(path, i%keys), body, nil)
 					return err
 				})
 				if err != nil {
 					t.Fatalf("a write to one of %d keys: %v", keys, err)
 				}
 			}
-			p.checkPeak(limit)
+			checkPeak(p, limit)
 		})
 	}
 }
@@ -179,23 +181,23 @@ func TestFillMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, p := startSmall(t, limit)
 			collection := map[string]any{"dim": 2, "metric": "euclidean"}
-			if _, err := p.Do(requestContext(t), http.MethodPost, "/v1/vector/c", collection, nil); err != nil {
+			if _, err := p.Do(harness.RequestContext(t), http.MethodPost, "/v1/vector/c", collection, nil); err != nil {
 				t.Fatal(err)
 			}
 			err := untilError(10_000, func(int) error {
 				path, body := request()
-				_, err := p.Do(requestContext(t), http.MethodPost, path, body, nil)
+				_, err := p.Do(harness.RequestContext(t), http.MethodPost, path, body, nil)
 				return err
 			})
 			if t.Log(err); checkInsufficientStorage(err, "memory") != nil {
 				t.Fatalf("the writes ended with %v, want a refusal for lack of memory", err)
 			}
-			p.checkPeak(limit)
+			checkPeak(p, limit)
 			p.Kill()
 			p.Start()
 			c.WaitReady()
-			p.await("replay", func() error { _, _, err := p.Delete(requestContext(t), "k"); return err })
-			p.checkPeak(limit)
+			p.Await("replay", func() error { _, _, err := p.Delete(harness.RequestContext(t), "k"); return err })
+			checkPeak(p, limit)
 		})
 	}
 }
@@ -205,12 +207,12 @@ func TestFillMemory(t *testing.T) {
 func TestStalledViewIsNotData(t *testing.T) {
 	const limit, mebibytes = 240, 140
 	_, p := startSmall(t, limit)
-	p.putLarge("k", mebibytes)
+	putLarge(p, "k", mebibytes)
 	view, err := http.Get(p.URL + "/v1/stream?snapshot=1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer view.Body.Close()
-	p.putLarge("k", mebibytes)
-	p.checkPeak(limit)
+	putLarge(p, "k", mebibytes)
+	checkPeak(p, limit)
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // firefoxPreferences keep Firefox from resolving names, and from work that no test needs.
@@ -41,7 +43,7 @@ func openInFirefox(t *testing.T, page string, trusted ...string) {
 	cmd := exec.Command("firefox-esr", "--headless", "--no-remote", "--profile", profile, page)
 	cmd.Env = append(os.Environ(), "HOME="+profile, "MOZ_CRASHREPORTER_DISABLE=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	log := newTail(t)
+	log := harness.NewLog(t)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

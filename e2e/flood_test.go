@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // floodSize is the number of garbage connections to each port of a node. KISSVDB_FLOOD overrides it.
@@ -44,9 +43,9 @@ func TestFlood(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := StartProcesses(t, 3, certificates(t)...)
+	c := harness.StartProcesses(t, 3, harness.Certificates(t)...)
 	node := c.Followers()[0]
-	view, err := node.Cluster(requestContext(t))
+	view, err := node.Cluster(harness.RequestContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +56,7 @@ func TestFlood(t *testing.T) {
 		}
 	}
 	measure := func() (peak int64) {
-		inOneTerm(t, node.Client, func() error {
+		harness.InOneTerm(t, node.Client, func() error {
 			peak = flood(t, node, ports, size)
 			return nil
 		})
@@ -66,7 +65,7 @@ func TestFlood(t *testing.T) {
 	// A node grows once by about 4 MiB when it has stored its first blocks of events. The writes beside a slow flood
 	// reach that point, so pass it before the memory is measured.
 	for range 8 {
-		if _, _, err := node.Set(requestContext(t), "k", randomText(32<<10)); err != nil {
+		if _, _, err := node.Set(harness.RequestContext(t), "k", harness.RandomText(32<<10)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,24 +90,9 @@ func TestFlood(t *testing.T) {
 	t.Logf("%d MiB before, %d MiB within, %d MiB after", before>>20, peak>>20, after>>20)
 }
 
-// certificates creates one certificate for all three nodes, and returns the flags that make a node use it.
-func certificates(t *testing.T) []string {
-	t.Helper()
-	bin, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	if out, err := exec.Command(bin, "certs", "--dir", dir, "n1=n2,n3").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return []string{"--cluster-tls-cert", filepath.Join(dir, "n1", "node.crt"), "--cluster-tls-key", filepath.Join(dir, "n1", "node.key"),
-		"--cluster-tls-ca", filepath.Join(dir, "ca.crt")}
-}
-
 // flood opens n connections to each port while a client writes, and then closes them. It returns the node's
 // memory use while the connections were open.
-func flood(t *testing.T, node *Process, ports []string, n int) (peak int64) {
+func flood(t *testing.T, node *harness.Process, ports []string, n int) (peak int64) {
 	t.Helper()
 	writes := startWriter(t, node)
 	began := time.Now()
@@ -137,7 +121,7 @@ const maxHeld = 8000
 // that it has kept open.
 func open(t *testing.T, address string, n int) (conns []net.Conn) {
 	for i := range n {
-		conn, err := net.DialTimeout("tcp", address, requestTimeout)
+		conn, err := net.DialTimeout("tcp", address, harness.RequestTimeout)
 		if err != nil {
 			t.Errorf("connection %d to %s: %v", i, address, err)
 			return conns
@@ -160,7 +144,7 @@ type steadyWriter struct {
 	done    chan struct{}
 }
 
-func startWriter(t *testing.T, node *Process) *steadyWriter {
+func startWriter(t *testing.T, node *harness.Process) *steadyWriter {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &steadyWriter{cancel: cancel, done: make(chan struct{})}
 	t.Cleanup(w.stop)
@@ -191,7 +175,7 @@ func (w *steadyWriter) waitMore(t *testing.T, n int64) {
 	end := w.writes.Load() + n
 	clienttest.WaitFor(t, "writes", func() error {
 		if w.writes.Load() < end && !t.Failed() {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
@@ -199,7 +183,7 @@ func (w *steadyWriter) waitMore(t *testing.T, n int64) {
 
 // idleMemory waits until the memory use of p has stopped falling for the given duration, and returns the
 // memory use.
-func idleMemory(t *testing.T, p *Process, rest time.Duration) int64 {
+func idleMemory(t *testing.T, p *harness.Process, rest time.Duration) int64 {
 	t.Helper()
 	least, since := memoryOf(t, p), time.Now()
 	for tick := time.Tick(100 * time.Millisecond); time.Since(since) < rest; <-tick {
@@ -212,15 +196,15 @@ func idleMemory(t *testing.T, p *Process, rest time.Duration) int64 {
 
 // memoryOf returns the anonymous resident memory of p. This excludes the pages of the executable, which the
 // kernel may evict and reload at any time.
-func memoryOf(t *testing.T, p *Process) int64 {
+func memoryOf(t *testing.T, p *harness.Process) int64 {
 	t.Helper()
 	return statusBytes(t, p, "RssAnon")
 }
 
 // statusBytes returns a size in /proc/PID/status.
-func statusBytes(t *testing.T, p *Process, field string) int64 {
+func statusBytes(t *testing.T, p *harness.Process, field string) int64 {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
 		t.Skip(err)
 	}

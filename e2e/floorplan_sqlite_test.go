@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // sqliteRules lists the code that only certain parts of fsm/sqlite may contain. Paths are relative to that folder.
@@ -34,7 +36,7 @@ var sqliteRules = []struct {
 // TestFloorPlanOfSQLite applies sqliteRules to the non-test files of fsm/sqlite and its subpackages.
 func TestFloorPlanOfSQLite(t *testing.T) {
 	t.Parallel()
-	root := os.DirFS("../fsm/sqlite")
+	root := os.DirFS(harness.Path("fsm/sqlite"))
 	for _, rule := range sqliteRules {
 		code, found := regexp.MustCompile(rule.code), false
 		err := fs.WalkDir(root, ".", func(path string, _ fs.DirEntry, err error) error {

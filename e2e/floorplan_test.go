@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // floorPlan lists every package, and the packages of this module that its
@@ -64,15 +66,16 @@ var floorPlan = map[string][]string{
 
 	"docs/examples/counter": {"api/client"},
 
-	"e2e":             {"api", "api/client/clienttest", "internal/ports", "node"},
+	"e2e":             {"e2e/harness"},
 	"e2e/application": {},
 	"e2e/backlog":     {},
 	"e2e/benchmarks":  {},
 	"e2e/chaos": {
-		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet", "fsm",
-		"fsm/event", "internal/ports", "internal/space", "internal/task", "internal/testenv", "node", "node/archive",
-		"node/embedding/embeddingtest", "node/integrity", "node/offline", "replication", "replication/consensus",
-		"replication/failpoint", "replication/identity", "replication/peer", "replication/replay",
+		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e/check", "e2e/disk", "e2e/harness", "e2e/simnet",
+		"fsm", "fsm/event", "internal/ports", "internal/space", "internal/task", "internal/testenv", "node",
+		"node/archive", "node/embedding/embeddingtest", "node/integrity", "node/offline", "replication",
+		"replication/consensus", "replication/failpoint", "replication/identity", "replication/peer",
+		"replication/replay",
 	},
 	"e2e/check":          {"node/embedding/embeddingtest"},
 	"e2e/clients":        {},
@@ -82,9 +85,16 @@ var floorPlan = map[string][]string{
 	"e2e/crash":          {},
 	"e2e/crowd":          {"e2e/backlog"},
 	"e2e/disk":           {},
-	"e2e/large":          {"api/client", "e2e", "fsm/vector/kernel", "internal/durable"},
-	"e2e/live":           {},
-	"e2e/mutation":       {},
+	"e2e/harness": {
+		"api", "api/client/clienttest", "e2e/wan", "internal/ports", "internal/testenv", "node",
+		"node/embedding/embeddingtest",
+	},
+	"e2e/harness/browser": {"api/client/clienttest", "e2e/harness"},
+	"e2e/harness/release": {"e2e/harness"},
+	"e2e/harness/sets":    {"api/access", "api/client/clienttest", "e2e/harness"},
+	"e2e/large":           {"api/client", "e2e/harness", "fsm/vector/kernel", "internal/durable"},
+	"e2e/live":            {},
+	"e2e/mutation":        {},
 	"e2e/requests": {
 		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",
 		"node/embedding/embeddingtest", "replication",
@@ -260,26 +270,30 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/systemd":  {"node"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
-		"api/access", "api/client", "api/openid/openidtest", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
-		"e2e/requests/grammar", "e2e/wan", "fsm", "fsm/record", "internal/durable", "internal/fault", "internal/task",
-		"node/archive", "node/embedding/embeddingtest", "node/integrity", "node/offline",
-		"replication", "replication/failpoint",
-		"api/client/sqldriver", "cmd/kissvdb/commands", "cmd/kissvdb/results", "internal/sqltext",
+		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "api/openid/openidtest",
+		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "e2e/corpus",
+		"e2e/harness/browser", "e2e/harness/release", "e2e/harness/sets", "e2e/requests/grammar", "e2e/wan", "fsm",
+		"fsm/record", "internal/durable", "internal/fault", "internal/ports", "internal/sqltext", "internal/task",
+		"node", "node/archive", "node/embedding/embeddingtest", "node/integrity", "node/offline", "replication",
+		"replication/failpoint",
 	},
-	"e2e/application": {"api/client", "e2e"},
-	"e2e/clients":     {"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node", "node/embedding/embeddingtest"},
+	"e2e/application": {"api/client", "e2e/harness"},
+	"e2e/clients": {
+		"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node",
+		"node/embedding/embeddingtest",
+	},
 	"e2e/crash": {
 		"e2e/disk", "e2e/simnet", "fsm", "fsm/event", "fsm/record", "fsm/state", "internal/space", "node",
 		"node/nodetest", "replication",
 	},
 	"e2e/live": {
-		"api", "api/access", "api/client", "api/client/clienttest", "e2e", "e2e/requests/grammar", "node", "node/archive",
-		"node/offline",
+		"api", "api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/requests/grammar", "node",
+		"node/archive", "node/offline",
 	},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
-	"e2e/thirdparty": {"api/client/sqldriver", "e2e"},
+	"e2e/thirdparty": {"api/client/sqldriver", "e2e/harness"},
 	"e2e/wan":        {"internal/ports"},
 	"fsm":            {"fsm/sqlite/syntax"},
 	"fsm/doc":        {"e2e/corpus", "internal/resources"},
@@ -316,11 +330,11 @@ func layerOf(pkg string) layer {
 
 // topFolders lists the directories in the repository's root. It omits hidden directories and the
 // directories in .gitignore, which a local cluster or a release build leaves behind.
-var topFolders = []string{"api", "cmd", "docs", "e2e", "fsm", "internal", "node", "replication"}
+var topFolders = []string{"api", "cmd", "docs", "e2e/harness", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {
 	t.Parallel()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", module+"...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", harness.Module+"...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -337,7 +351,7 @@ func TestFloorPlan(t *testing.T) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		name := strings.TrimPrefix(pkg.ImportPath, module)
+		name := strings.TrimPrefix(pkg.ImportPath, harness.Module)
 		allowed, listed := floorPlan[name]
 		if !listed {
 			t.Errorf("%s is not in the floor plan", name)
@@ -360,7 +374,7 @@ func TestFloorPlan(t *testing.T) {
 // inModule returns the import paths that belong to this module, relative to it.
 func inModule(paths []string) (names []string) {
 	for _, path := range paths {
-		if name, ok := strings.CutPrefix(path, module); ok {
+		if name, ok := strings.CutPrefix(path, harness.Module); ok {
 			names = append(names, name)
 		}
 	}
@@ -372,9 +386,9 @@ func inModule(paths []string) (names []string) {
 func TestClientHasNoDependencies(t *testing.T) {
 	t.Parallel()
 	list := func(args ...string) []string {
-		return strings.Fields(output(t, exec.Command("go", append([]string{"list", "-deps"}, args...)...)))
+		return strings.Fields(harness.Output(t, exec.Command("go", append([]string{"list", "-deps"}, args...)...)))
 	}
-	imported := list("-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", module+"api/client/sqldriver")
+	imported := list("-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", harness.Module+"api/client/sqldriver")
 	const otherModule = "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"
 	if others := list(append([]string{"-test", "-f", otherModule}, imported...)...); len(others) > 0 {
 		slices.Sort(others)
@@ -383,11 +397,11 @@ func TestClientHasNoDependencies(t *testing.T) {
 }
 
 func TestTopFolders(t *testing.T) {
-	entries, err := os.ReadDir("..")
+	entries, err := os.ReadDir(harness.Root())
 	if err != nil {
 		t.Fatal(err)
 	}
-	ignored, err := os.ReadFile("../.gitignore")
+	ignored, err := os.ReadFile(harness.Path(".gitignore"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -406,7 +420,7 @@ func TestPackageMaps(t *testing.T) {
 	name := regexp.MustCompile(`\w+\.go\b`)
 	maps := 0
 	for pkg := range floorPlan {
-		paths, err := filepath.Glob(filepath.Join("..", pkg, "*.go"))
+		paths, err := filepath.Glob(filepath.Join(harness.Root(), pkg, "*.go"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -422,7 +436,7 @@ func TestPackageMaps(t *testing.T) {
 				}
 				for _, file := range name.FindAllString(line, -1) {
 					maps++
-					if !slices.Contains(paths, filepath.Join("..", pkg, file)) {
+					if !slices.Contains(paths, filepath.Join(harness.Root(), pkg, file)) {
 						t.Errorf("the comment of %s names %s, which does not exist", pkg, file)
 					}
 				}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/replication"
@@ -37,16 +37,16 @@ func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error)
 
 // startFaulty starts a cluster with a table t and a vector collection v. To make a node faulty, store its
 // id in the returned value.
-func startFaulty(t *testing.T, nodes int) (*Cluster, *atomic.Value) {
+func startFaulty(t *testing.T, nodes int) (*harness.Cluster, *atomic.Value) {
 	t.Helper()
 	return startFaultyKeeping(t, nodes, 0)
 }
 
 // startFaultyKeeping is like startFaulty, but sets node.Hooks.TrailingLogs.
-func startFaultyKeeping(t *testing.T, nodes int, trailingLogs uint64) (*Cluster, *atomic.Value) {
+func startFaultyKeeping(t *testing.T, nodes int, trailingLogs uint64) (*harness.Cluster, *atomic.Value) {
 	t.Helper()
 	faulty := &atomic.Value{}
-	c := Start(t, nodes, Options{
+	c := harness.Start(t, nodes, harness.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
 		Hooks: func(id string, h *node.Hooks) {
 			h.TrailingLogs = trailingLogs
@@ -54,42 +54,41 @@ func startFaultyKeeping(t *testing.T, nodes int, trailingLogs uint64) (*Cluster,
 		},
 	})
 	leader := c.Leader()
-	leader.send(http.MethodPost, "/v1/sql/exec", `{"sql":"CREATE TABLE t(a)"}`)
-	c.WaitApplied(leader.send(http.MethodPost, "/v1/vector/v", `{"dim":1,"metric":"dot"}`))
+	send(leader, http.MethodPost, "/v1/sql/exec", `{"sql":"CREATE TABLE t(a)"}`)
+	c.WaitApplied(send(leader, http.MethodPost, "/v1/vector/v", `{"dim":1,"metric":"dot"}`))
 	return c, faulty
 }
 
-func (m *Member) send(method, path, body string) (offset uint64) {
-	m.cluster.t.Helper()
-	offset, err := m.Do(m.cluster.ctx(), method, path, json.RawMessage(body), nil)
-	m.cluster.must(err)
+func send(m *harness.Member, method, path, body string) (offset uint64) {
+	m.T().Helper()
+	offset, err := m.Do(m.Context(), method, path, json.RawMessage(body), nil)
+	m.Must(err)
 	return offset
 }
 
-func (m *Member) insert(value string) (offset uint64) {
-	m.cluster.t.Helper()
-	return m.send(http.MethodPost, "/v1/sql/exec", `{"sql":"INSERT INTO t VALUES(?)","params":["`+value+`"]}`)
+func insert(m *harness.Member, value string) (offset uint64) {
+	m.T().Helper()
+	return send(m, http.MethodPost, "/v1/sql/exec", `{"sql":"INSERT INTO t VALUES(?)","params":["`+value+`"]}`)
 }
 
 // command runs a kissvdb command against m, and checks its exit status and that its output contains text.
-func (m *Member) command(succeeds bool, text string, args ...string) {
-	m.cluster.t.Helper()
-	bin, err := build()
-	m.cluster.must(err)
+func command(m *harness.Member, succeeds bool, text string, args ...string) {
+	m.T().Helper()
+	bin := harness.Program(m.T())
 	out, err := exec.Command(bin, append(args, "--endpoints", m.URL)...).CombinedOutput()
 	if (err == nil) != succeeds || !bytes.Contains(out, []byte(text)) {
-		m.cluster.t.Fatalf("%s: %v\n%s\nwant %q", args, err, out, text)
+		m.T().Fatalf("%s: %v\n%s\nwant %q", args, err, out, text)
 	}
 }
 
 // expectHalt waits until m has halted at the given offset, and checks that it serves no data.
-func (m *Member) expectHalt(offset uint64) {
-	t := m.cluster.t
+func expectHalt(m *harness.Member, offset uint64) {
+	t := m.T()
 	t.Helper()
-	m.removed = true
+	m.SetRemoved(true)
 	halted := fmt.Sprintf("%s has halted at offset %d ", m.ID, offset)
-	m.cluster.wait("the halt of "+m.ID, func() error {
-		if ready, text := m.Ready(m.cluster.ctx()); ready || !strings.Contains(text, halted) {
+	m.WaitFor("the halt of "+m.ID, func() error {
+		if ready, text := m.Ready(m.Context()); ready || !strings.Contains(text, halted) {
 			return fmt.Errorf("/readyz: %s", text)
 		}
 		return nil
@@ -102,7 +101,7 @@ func (m *Member) expectHalt(offset uint64) {
 		"POST /v1/sql/exec":  map[string]string{"sql": "DELETE FROM t"},
 	} {
 		method, path, _ := strings.Cut(request, " ")
-		_, err := m.Do(m.cluster.ctx(), method, path, body, nil)
+		_, err := m.Do(m.Context(), method, path, body, nil)
 		if text := fmt.Sprint(err); !strings.HasPrefix(text, "503") || !strings.Contains(text, halted) {
 			t.Errorf("%s: got %v, want a 503 that reports the halt", request, err)
 		}
@@ -110,19 +109,19 @@ func (m *Member) expectHalt(offset uint64) {
 }
 
 // expectBackup follows the manual: it restores a cluster from the backup of m, and checks the rows of table t.
-func (m *Member) expectBackup(rows string) {
-	t := m.cluster.t
+func expectBackup(c *harness.Cluster, m *harness.Member, rows string) {
+	t := m.T()
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "node.backup")
-	m.command(true, "offset", "backup", file)
-	restored := newProcesses(t, len(m.cluster.members), "--sqlite-enabled")
-	first := restored.nodes[0]
-	first.command("restore", file, "--data-dir", first.Dir)
-	restored.start()
-	offset, err := first.exec(t, "CREATE TABLE later(a)")
-	m.cluster.must(err)
-	for _, p := range restored.nodes {
-		if got := p.query(t, "SELECT group_concat(a) a FROM t", offset); got != `[{"a":"`+rows+`"}]` {
+	command(m, true, "offset", "backup", file)
+	restored := harness.NewProcesses(t, len(c.Members()), "--sqlite-enabled")
+	first := restored.Nodes()[0]
+	first.Run("restore", file, "--data-dir", first.Dir)
+	restored.Start()
+	offset, err := first.Exec(t, "CREATE TABLE later(a)")
+	m.Must(err)
+	for _, p := range restored.Nodes() {
+		if got := p.Query(t, "SELECT group_concat(a) a FROM t", offset); got != `[{"a":"`+rows+`"}]` {
 			t.Errorf("the backup of %s gives %s the rows %s, want %s", m.ID, p.ID, got, rows)
 		}
 	}
@@ -141,28 +140,28 @@ func TestDifferingFollowerHalts(t *testing.T) {
 			c, faulty := startFaulty(t, 3)
 			leader, followers := c.Roles()
 			m := followers[0]
-			stream, err := m.Stream(c.ctx(), 0)
-			c.must(err)
+			stream, err := m.Stream(c.Context(), 0)
+			c.Must(err)
 			defer stream.Close()
-			leader.command(false, "has not halted", "cluster", "rebuild", m.ID)
+			command(leader, false, "has not halted", "cluster", "rebuild", m.ID)
 
 			faulty.Store(m.ID)
-			offset := leader.send(write[0], write[1], write[2])
-			m.expectHalt(offset)
-			if _, err := io.Copy(io.Discard, stream.body); os.IsTimeout(err) {
+			offset := send(leader, write[0], write[1], write[2])
+			expectHalt(m, offset)
+			if err := stream.Drain(); os.IsTimeout(err) {
 				t.Error("the stream has not ended")
 			}
 			faulty.Store("")
 			m.Kill()
 			m.Restart()
-			m.expectHalt(offset)
+			expectHalt(m, offset)
 
-			later := leader.insert("later")
-			leader.command(true, fmt.Sprint("has halted at offset ", offset), "status")
-			leader.command(false, "it has halted", "verify")
-			m.rebuildThrough(leader)
+			later := insert(leader, "later")
+			command(leader, true, fmt.Sprint("has halted at offset ", offset), "status")
+			command(leader, false, "it has halted", "verify")
+			rebuildThrough(m, leader)
 			c.WaitApplied(later)
-			if kept := m.glob("halted-*", "raft", "snapshots", "*"); len(kept) == 0 {
+			if kept := glob(m, "halted-*", "raft", "snapshots", "*"); len(kept) == 0 {
 				t.Error("the old data is gone")
 			}
 		})
@@ -170,13 +169,13 @@ func TestDifferingFollowerHalts(t *testing.T) {
 }
 
 // rebuildThrough requests the rebuild of m from another member, and restarts m as the program would.
-func (m *Member) rebuildThrough(other *Member) {
-	m.cluster.t.Helper()
-	other.command(true, "copying", "cluster", "rebuild", m.ID)
+func rebuildThrough(m *harness.Member, other *harness.Member) {
+	m.T().Helper()
+	command(other, true, "copying", "cluster", "rebuild", m.ID)
 	<-m.Node.Fatal()
 	m.Stop()
 	m.Restart()
-	m.removed = false
+	m.SetRemoved(false)
 }
 
 // TestNewcomerSkipsTheLog rebuilds and adds nodes that would halt if they replayed the leader's log. The write that
@@ -193,26 +192,26 @@ func newcomerSkipsTheLog(t *testing.T, trailingLogs uint64) {
 	leader, followers := c.Roles()
 	m := followers[0]
 	faulty.Store(m.ID)
-	m.expectHalt(leader.insert("good"))
+	expectHalt(m, insert(leader, "good"))
 	for range 5 {
-		leader.insert("missed")
+		insert(leader, "missed")
 	}
-	leader.command(true, "offset", "backup", filepath.Join(t.TempDir(), "node.backup"))
-	leader.insert("good")
-	m.rebuildThrough(leader)
-	c.WaitApplied(leader.insert("later"))
+	command(leader, true, "offset", "backup", filepath.Join(t.TempDir(), "node.backup"))
+	insert(leader, "good")
+	rebuildThrough(m, leader)
+	c.WaitApplied(insert(leader, "later"))
 
 	faulty.Store("n4")
-	c.WaitApplied(leader.insert("good"))
+	c.WaitApplied(insert(leader, "good"))
 	c.Join("n4")
-	c.WaitApplied(leader.insert("last"))
+	c.WaitApplied(insert(leader, "last"))
 }
 
 // TestStuckFollowerIsRebuilt rebuilds a follower that refuses entries, but only while the other voters are a majority.
 func TestStuckFollowerIsRebuilt(t *testing.T) {
 	t.Parallel()
 	var full atomic.Value
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 		h.FreeSpace = func(string) (uint64, error) {
 			if full.Load() == id {
 				return 1 << 20, nil
@@ -222,23 +221,23 @@ func TestStuckFollowerIsRebuilt(t *testing.T) {
 	}})
 	leader, followers := c.Roles()
 	m, other := followers[0], followers[1]
-	leader.command(false, "is the leader", "cluster", "rebuild", leader.ID)
+	command(leader, false, "is the leader", "cluster", "rebuild", leader.ID)
 	full.Store(m.ID)
-	c.wait("the follower to fall behind", func() error {
-		leader.set("k", "v")
-		if ready, text := m.Ready(c.ctx()); ready || !strings.Contains(text, "has not applied") {
-			return errNotYet
+	c.WaitFor("the follower to fall behind", func() error {
+		leader.MustSet("k", "v")
+		if ready, text := m.Ready(c.Context()); ready || !strings.Contains(text, "has not applied") {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	other.Stop()
-	leader.command(false, "keeps its data", "cluster", "rebuild", m.ID)
+	command(leader, false, "keeps its data", "cluster", "rebuild", m.ID)
 	other.Restart()
-	offset := other.set("k", "last")
-	m.rebuildThrough(leader)
+	offset := other.MustSet("k", "last")
+	rebuildThrough(m, leader)
 	full.Store("")
 	c.WaitApplied(offset)
-	if len(m.glob("halted-*", "raft")) != 1 {
+	if len(glob(m, "halted-*", "raft")) != 1 {
 		t.Error("the old data is gone")
 	}
 }
@@ -249,12 +248,12 @@ func TestHaltedNodeIsRebuiltByLaterMembers(t *testing.T) {
 	leader, followers := c.Roles()
 	m, leaving := followers[0], followers[1]
 	faulty.Store(m.ID)
-	m.expectHalt(leader.insert("good"))
+	expectHalt(m, insert(leader, "good"))
 	later := c.Join("n4")
-	c.wait("the vote of n4", func() error { return leader.Node.Members.Remove(c.ctx(), leaving.ID) })
+	c.WaitFor("the vote of n4", func() error { return leader.Node.Members.Remove(c.Context(), leaving.ID) })
 	leaving.Stop()
-	later.command(true, "has halted", "status")
-	later.command(true, "copying", "cluster", "rebuild", m.ID)
+	command(later, true, "has halted", "status")
+	command(later, true, "copying", "cluster", "rebuild", m.ID)
 }
 
 // TestDifferingLeaderStopsWrites makes the leader's data diverge from the followers' data. Both versions of
@@ -264,26 +263,26 @@ func TestDifferingLeaderStopsWrites(t *testing.T) {
 	t.Parallel()
 	c, faulty := startFaulty(t, 3)
 	leader, followers := c.Roles()
-	leader.removed = true
+	leader.SetRemoved(true)
 	faulty.Store(leader.ID)
-	offset := leader.insert("good")
+	offset := insert(leader, "good")
 	for _, m := range followers {
-		m.expectHalt(offset)
+		expectHalt(m, offset)
 	}
-	c.wait("the leader to step down with a snapshot", func() error {
-		if leader.Node.Members.Leads() || len(leader.glob("raft", "snapshots", "*[0-9]")) == 0 {
-			return errNotYet
+	c.WaitFor("the leader to step down with a snapshot", func() error {
+		if leader.Node.Members.Leads() || len(glob(leader, "raft", "snapshots", "*[0-9]")) == 0 {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	leader.command(false, "keeps its data", "cluster", "rebuild", followers[0].ID)
+	command(leader, false, "keeps its data", "cluster", "rebuild", followers[0].ID)
 	faulty.Store("")
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		m.Kill()
 		m.Restart()
 	}
-	leader.expectBackup("evil")
-	followers[0].expectBackup("good")
+	expectBackup(c, leader, "evil")
+	expectBackup(c, followers[0], "good")
 }
 
 // TestDifferingReplayHalts checks that a node halts if replaying its log gives different results, and that
@@ -296,31 +295,31 @@ func TestDifferingReplayHalts(t *testing.T) {
 			c, faulty := startFaulty(t, 1)
 			m := c.Leader()
 			for i := range snapshots {
-				m.set("before", fmt.Sprint(i))
+				m.MustSet("before", fmt.Sprint(i))
 				backup, err := m.Node.Backups.Full(context.Background())
-				c.must(err)
-				c.must(backup.Close())
+				c.Must(err)
+				c.Must(backup.Close())
 			}
-			m.insert("first")
-			offset := m.set("k", "good")
-			m.insert("last")
+			insert(m, "first")
+			offset := m.MustSet("k", "good")
+			insert(m, "last")
 			m.Kill()
-			before := m.glob("raft", "snapshots", "*")
+			before := glob(m, "raft", "snapshots", "*")
 
 			faulty.Store(m.ID)
 			m.Restart()
-			m.expectHalt(offset)
+			expectHalt(m, offset)
 			m.Stop()
-			after := m.glob("raft", "snapshots", "*")
+			after := glob(m, "raft", "snapshots", "*")
 			final := slices.DeleteFunc(slices.Clone(after), func(name string) bool { return slices.Contains(before, name) })
 			if len(final) != 1 || len(after) != len(before)+1 {
 				t.Fatalf("the snapshots were %v, and are %v", before, after)
 			}
 			// Simulate a crash while the node was writing the snapshot.
-			c.must(os.RemoveAll(final[0]))
+			c.Must(os.RemoveAll(final[0]))
 			m.Restart()
-			m.expectHalt(offset)
-			m.expectBackup("first,last")
+			expectHalt(m, offset)
+			expectBackup(c, m, "first,last")
 		})
 	}
 }

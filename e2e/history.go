@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // History records the operations of clients on keys, and checks that they are linearizable.
@@ -78,16 +80,16 @@ func (h *History) add(client int, in opInput, call int64, out opOutput) {
 }
 
 // Get reads linearizably and records the result.
-func (h *History) Get(ctx context.Context, client int, c *Client, key string) (revision uint64, err error) {
+func (h *History) Get(ctx context.Context, client int, c *harness.Client, key string) (revision uint64, err error) {
 	return h.read(ctx, client, c, key, "consistency=linearizable")
 }
 
 // read reads key with the consistency that query selects, and records the result. A failed read is not
 // recorded.
-func (h *History) read(ctx context.Context, client int, c *Client, key, query string) (revision uint64, err error) {
+func (h *History) read(ctx context.Context, client int, c *harness.Client, key, query string) (revision uint64, err error) {
 	call := h.now()
 	item, _, err := c.Get(ctx, key, query)
-	var f *Failure
+	var f *harness.Failure
 	switch {
 	case err == nil:
 		output := opOutput{value: string(item.Value), revision: item.Revision}
@@ -101,22 +103,22 @@ func (h *History) read(ctx context.Context, client int, c *Client, key, query st
 }
 
 // Put writes a value that no other write has, and records the outcome.
-func (h *History) Put(ctx context.Context, client int, c *Client, key string) error {
+func (h *History) Put(ctx context.Context, client int, c *harness.Client, key string) error {
 	raw := h.value()
-	return h.write(ctx, client, c, opInput{kind: opPut, key: key, value: raw}, Put{Value: json.RawMessage(raw)})
+	return h.write(ctx, client, c, opInput{kind: opPut, key: key, value: raw}, harness.Put{Value: json.RawMessage(raw)})
 }
 
 // CAS writes a unique value if the key is still at revision, and records the outcome.
-func (h *History) CAS(ctx context.Context, client int, c *Client, key string, revision uint64) error {
+func (h *History) CAS(ctx context.Context, client int, c *harness.Client, key string, revision uint64) error {
 	raw := h.value()
 	in := opInput{kind: opCAS, key: key, value: raw, revision: revision}
-	return h.write(ctx, client, c, in, Put{Value: json.RawMessage(raw), IfRevision: &revision})
+	return h.write(ctx, client, c, in, harness.Put{Value: json.RawMessage(raw), IfRevision: &revision})
 }
 
-func (h *History) write(ctx context.Context, client int, c *Client, in opInput, p Put) error {
+func (h *History) write(ctx context.Context, client int, c *harness.Client, in opInput, p harness.Put) error {
 	call := h.now()
 	item, _, err := c.Put(ctx, in.key, p)
-	var f *Failure
+	var f *harness.Failure
 	switch {
 	case err == nil:
 		h.add(client, in, call, opOutput{revision: item.Revision})

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // putResult is the response to a write with an Idempotency-Key.
@@ -42,7 +44,7 @@ func putIdempotent(ctx context.Context, hc *http.Client, url, name string, timeo
 	if res.StatusCode != http.StatusOK {
 		return putResult{}, fmt.Errorf("%d %s", res.StatusCode, body)
 	}
-	var item Item
+	var item harness.Item
 	err = json.Unmarshal(body, &item)
 	return putResult{item.Revision, res.Header.Get("Kiss-Offset"), res.Header.Get("Idempotency-Replayed") == "true"}, err
 }
@@ -52,12 +54,12 @@ func putIdempotent(ctx context.Context, hc *http.Client, url, name string, timeo
 // replays its response later.
 func TestIdempotentWritesApplyOnce(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	const clients, writes = 4, 20
 	hc := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer hc.CloseIdleConnections()
 	var urls []string
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		urls = append(urls, m.URL)
 	}
 	var mu sync.Mutex
@@ -67,7 +69,7 @@ func TestIdempotentWritesApplyOnce(t *testing.T) {
 		running.Go(func() {
 			for i := range writes {
 				name := fmt.Sprintf("write-%d-%d", client, i)
-				answer, err := putWithRetries(c.ctx(), hc, urls, name, client+i)
+				answer, err := putWithRetries(c.Context(), hc, urls, name, client+i)
 				if err != nil {
 					t.Errorf("%s: %v", name, err)
 					return
@@ -79,7 +81,7 @@ func TestIdempotentWritesApplyOnce(t *testing.T) {
 		})
 	}
 	for range 2 {
-		c.wait("some writes", func() error {
+		c.WaitFor("some writes", func() error {
 			mu.Lock()
 			defer mu.Unlock()
 			if len(answers) < clients {
@@ -101,13 +103,13 @@ func TestIdempotentWritesApplyOnce(t *testing.T) {
 		}
 		revisions[answer.revision] = name
 		for _, url := range urls {
-			again, err := putIdempotent(c.ctx(), hc, url, name, requestTimeout)
+			again, err := putIdempotent(c.Context(), hc, url, name, harness.RequestTimeout)
 			if answer.replayed = true; err != nil || again != answer {
 				t.Errorf("%s again: %+v, %v; it was %+v", name, again, err, answer)
 			}
 		}
 	}
-	if item, offset, err := c.Leader().Get(c.ctx(), "counter", "consistency=linearizable"); err != nil || item.Revision != clients*writes || offset != clients*writes {
+	if item, offset, err := c.Leader().Get(c.Context(), "counter", "consistency=linearizable"); err != nil || item.Revision != clients*writes || offset != clients*writes {
 		t.Errorf("revision %d at offset %d after %d writes: %v", item.Revision, offset, clients*writes, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/replication"
@@ -55,7 +56,7 @@ func TestReadsDuringInstall(t *testing.T) {
 	install := stalledInstall{once: new(sync.Once), stalled: make(chan struct{}), resume: make(chan struct{})}
 	// truncated is set once the leader has truncated its log.
 	var truncated atomic.Bool
-	options := smallLogs()
+	options := harness.SmallLogs()
 	shorten := options.Hooks
 	options.Hooks = func(id string, h *node.Hooks) {
 		shorten(id, h)
@@ -73,38 +74,38 @@ func TestReadsDuringInstall(t *testing.T) {
 			}
 		}
 	}
-	c := Start(t, 3, options)
+	c := harness.Start(t, 3, options)
 	resume := sync.OnceFunc(func() { close(install.resume) })
 	defer resume()
-	c.transferLeadership("n1")
+	transferLeadership(c, "n1")
 	leader, away := c.Running()[0], c.Running()[2]
-	leader.createCollection("v")
-	offset := leader.set("doc:c:1", "{}")
+	createCollection(leader, "v")
+	offset := leader.MustSet("doc:c:1", "{}")
 	c.WaitApplied(offset)
 	stream, err := away.Stream(t.Context(), offset)
-	c.must(err)
+	c.Must(err)
 
 	c.Partition(away)
-	for i := 0; i < 4*snapshotEntries || !truncated.Load(); i++ {
-		leader.set("k", fmt.Sprint(i))
+	for i := 0; i < 4*harness.SnapshotEntries || !truncated.Load(); i++ {
+		leader.MustSet("k", fmt.Sprint(i))
 	}
 	c.Heal(away)
 	select {
 	case <-install.stalled:
-	case <-c.ctx().Done():
+	case <-c.Context().Done():
 		t.Fatal("no snapshot is installed")
 	}
 
 	for _, path := range []string{"state/k", "state", "state/docidx:c:a:1", "doc", "doc/c/1", "vector", "vector/v", "vector/v/list"} {
-		_, err := away.Do(c.ctx(), http.MethodGet, "/v1/"+path+"?wait_ms=1", nil, nil)
+		_, err := away.Do(c.Context(), http.MethodGet, "/v1/"+path+"?wait_ms=1", nil, nil)
 		if err == nil || !strings.Contains(err.Error(), "503 stale_read") {
 			t.Errorf("%s: got %v, want 503 stale_read", path, err)
 		}
 	}
-	if _, err := away.Do(c.ctx(), http.MethodGet, "/v1/stream?snapshot=1&collection=c&limit=1", nil, nil); err == nil || !strings.Contains(err.Error(), "503") {
+	if _, err := away.Do(c.Context(), http.MethodGet, "/v1/stream?snapshot=1&collection=c&limit=1", nil, nil); err == nil || !strings.Contains(err.Error(), "503") {
 		t.Errorf("a live view: %v", err)
 	}
-	if ready, why := away.Ready(c.ctx()); ready || !strings.Contains(why, "replacing its data with a snapshot") {
+	if ready, why := away.Ready(c.Context()); ready || !strings.Contains(why, "replacing its data with a snapshot") {
 		t.Errorf("ready: %v, %s", ready, why)
 	}
 	waiting := make(chan error)
@@ -113,7 +114,7 @@ func TestReadsDuringInstall(t *testing.T) {
 		waiting <- err
 	}()
 	resume()
-	c.must(<-waiting)
+	c.Must(<-waiting)
 	if e, err := stream.Next(); err != nil || e.ID != offset+1 {
 		t.Errorf("the stream continues with %+v, %v", e, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -16,27 +17,27 @@ import (
 // unaffected.
 func TestGarbageOnPeerPort(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, productionTimeouts)
+	c := harness.Start(t, 3, productionTimeouts)
 	noise := make([]byte, 8<<10)
 	rand.Read(noise)
-	inOneTerm(t, c.members[0].Client, func() error {
+	harness.InOneTerm(t, c.Members()[0].Client, func() error {
 		for _, bytes := range [][]byte{[]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), {0}, noise, make([]byte, 8<<10)} {
-			for _, m := range c.members {
+			for _, m := range c.Members() {
 				conn, err := net.Dial("tcp", m.Config.PeerAddress)
-				c.must(err)
+				c.Must(err)
 				// The node may have closed the connection already.
 				_, _ = conn.Write(bytes)
 				// Short garbage may look like the start of a valid message, so signal that nothing more
 				// follows.
 				_ = conn.(*net.TCPConn).CloseWrite()
-				c.must(conn.SetReadDeadline(time.Now().Add(requestTimeout)))
+				c.Must(conn.SetReadDeadline(time.Now().Add(harness.RequestTimeout)))
 				if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
 					t.Errorf("%s keeps a stranger's connection open", m.ID)
 				}
 				conn.Close()
 			}
 		}
-		c.WaitApplied(c.Leader().set("k", "v"))
+		c.WaitApplied(c.Leader().MustSet("k", "v"))
 		return nil
 	})
 }
@@ -50,38 +51,38 @@ func isTimeout(err error) bool {
 // claims to be a member, and that it does not disrupt the cluster.
 func TestForeignNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	ours := Start(t, 3, productionTimeouts)
-	theirs := Start(t, 1)
+	ours := harness.Start(t, 3, productionTimeouts)
+	theirs := harness.Start(t, 1)
 	stranger := theirs.Leader()
-	stranger.set("k", "theirs")
-	offset := ours.Leader().set("k", "ours")
+	stranger.MustSet("k", "theirs")
+	offset := ours.Leader().MustSet("k", "ours")
 	stranger.Stop()
 	founding := stranger.Config.Peers
 
 	for name, change := range map[string]func(*node.Config){
 		"asks to join": func(cfg *node.Config) { cfg.Peers, cfg.Join = nil, peerAddresses(ours) },
 		"claims to be a member": func(cfg *node.Config) {
-			cfg.Peers = append([]node.Peer{founding[0]}, ours.members[1].Config.Peers[1:]...)
+			cfg.Peers = append([]node.Peer{founding[0]}, ours.Members()[1].Config.Peers[1:]...)
 		},
 	} {
 		cfg := stranger.Config
 		change(&cfg)
-		inOneTerm(t, ours.members[0].Client, func() error {
+		harness.InOneTerm(t, ours.Members()[0].Client, func() error {
 			t.Logf("%s: %v", name, runBriefly(cfg))
 			return nil
 		})
-		v, err := ours.Leader().Cluster(ours.ctx())
-		ours.must(err)
+		v, err := ours.Leader().Cluster(ours.Context())
+		ours.Must(err)
 		if len(v.Members) != 3 {
 			t.Errorf("%s: the cluster is now %+v", name, v)
 		}
-		ours.Leader().expect("k", "ours", offset)
-		offset = ours.Leader().set("more", name)
+		ours.Leader().Expect("k", "ours", offset)
+		offset = ours.Leader().MustSet("more", name)
 		ours.WaitApplied(offset)
 	}
 	stranger.Restart()
 	theirs.Leader()
-	stranger.expect("k", "theirs", 1)
+	stranger.Expect("k", "theirs", 1)
 }
 
 // runBriefly runs a node for one second. It returns an error if the node fails to start or stops early.
@@ -99,9 +100,9 @@ func runBriefly(cfg node.Config) error {
 	}
 }
 
-func peerAddresses(c *Cluster) []string {
+func peerAddresses(c *harness.Cluster) []string {
 	var all []string
-	for _, m := range c.members {
+	for _, m := range c.Members() {
 		all = append(all, m.Config.PeerAddress)
 	}
 	return all
@@ -110,11 +111,11 @@ func peerAddresses(c *Cluster) []string {
 // TestManyConnectionsOnPeerPort checks that idle connections do not lock out peers.
 func TestManyConnectionsOnPeerPort(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	for range 100 {
-		for _, m := range c.members {
+		for _, m := range c.Members() {
 			conn, err := net.Dial("tcp", m.Config.PeerAddress)
-			c.must(err)
+			c.Must(err)
 			defer conn.Close()
 		}
 	}
@@ -122,9 +123,9 @@ func TestManyConnectionsOnPeerPort(t *testing.T) {
 	back.Kill()
 	back.Restart()
 	for i := range 5 {
-		c.WaitApplied(c.Leader().set("k", fmt.Sprint(i)))
+		c.WaitApplied(c.Leader().MustSet("k", fmt.Sprint(i)))
 	}
 }
 
 // productionTimeouts selects the default Raft timeouts, for tests that count elections.
-var productionTimeouts = Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}
+var productionTimeouts = harness.Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 // request sends a GET without an API key to m, and returns the status and body of the response.
-func request(m *clienttest.Member, path string) (int, string, error) {
+func request(m *harness.Member, path string) (int, string, error) {
 	res, err := http.Get(m.URL + path)
 	if err != nil {
 		return 0, "", err
@@ -28,7 +29,7 @@ func request(m *clienttest.Member, path string) (int, string, error) {
 // without it. In this test, nodes only tell their peers that they require a key; they do not check it.
 func TestMissingAPIKey(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3).nodes
+	c := harness.Start(t, 3)
 	serves := func(want string) {
 		t.Helper()
 		clienttest.WaitFor(t, "only "+want+" to serve", func() error {
@@ -46,7 +47,7 @@ func TestMissingAPIKey(t *testing.T) {
 			return nil
 		})
 	}
-	restart := func(m *clienttest.Member, keyed bool) {
+	restart := func(m *harness.Member, keyed bool) {
 		t.Helper()
 		m.Stop()
 		m.Config.Keyed = keyed

@@ -13,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // opTimeout is how long a client waits for an answer.
@@ -24,7 +25,7 @@ const thinkTime = 2 * time.Millisecond
 // traffic runs clients against nodes until ctx is done, and records their reads, unconditional writes and
 // compare-and-sets in h. A client that has lost a response continues under a new client id, as the
 // linearizability model requires. Each client pauses for think after a request, and backs off after an error.
-func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int, think time.Duration) *sync.WaitGroup {
+func traffic(ctx context.Context, h *History, nodes []*harness.Client, clients, keys int, think time.Duration) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	for id := range clients {
 		wg.Go(func() {
@@ -63,10 +64,10 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 // believes that it still leads.
 func TestLinearizableOverLeaderPause(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3)
+	c := harness.StartProcesses(t, 3)
 	h := NewHistory()
-	var clients []*Client
-	for _, p := range c.nodes {
+	var clients []*harness.Client
+	for _, p := range c.Nodes() {
 		clients = append(clients, p.Client)
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -76,7 +77,7 @@ func TestLinearizableOverLeaderPause(t *testing.T) {
 		leader := c.Leader()
 		h.waitMore(t, 100)
 		leader.Signal(syscall.SIGSTOP)
-		others := slices.DeleteFunc(slices.Clone(clients), func(c *Client) bool { return c == leader.Client })
+		others := slices.DeleteFunc(slices.Clone(clients), func(c *harness.Client) bool { return c == leader.Client })
 		more, enough := context.WithCancel(ctx)
 		alone := traffic(more, h, others, 4, 3, thinkTime)
 		waitOtherLeader(t, others[0], leader.ID)
@@ -101,27 +102,27 @@ func TestLinearizableOverLeaderPause(t *testing.T) {
 // stale data.
 func TestWokenLeader(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3)
+	c := harness.StartProcesses(t, 3)
 	for range 3 {
 		old, followers := c.Roles()
 		other := followers[0]
-		if _, _, err := old.Set(requestContext(t), "k", "old"); err != nil {
+		if _, _, err := old.Set(harness.RequestContext(t), "k", "old"); err != nil {
 			t.Fatal(err)
 		}
 		busy, stop := context.WithCancel(context.Background())
-		writers := traffic(busy, NewHistory(), []*Client{old.Client}, 8, 3, 0)
+		writers := traffic(busy, NewHistory(), []*harness.Client{old.Client}, 8, 3, 0)
 		waitWrite(t, old.Client)
 		old.Signal(syscall.SIGSTOP)
 		stop()
 		waitOtherLeader(t, other.Client, old.ID)
-		if _, _, err := other.Set(requestContext(t), "k", "new"); err != nil {
+		if _, _, err := other.Set(harness.RequestContext(t), "k", "new"); err != nil {
 			t.Fatal(err)
 		}
 		var asked, answered sync.WaitGroup
 		for range 50 {
 			asked.Add(1)
 			sent := sync.OnceFunc(asked.Done)
-			ctx := httptrace.WithClientTrace(requestContext(t), &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { sent() }})
+			ctx := httptrace.WithClientTrace(harness.RequestContext(t), &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { sent() }})
 			answered.Go(func() {
 				item, offset, err := old.Get(ctx, "k", "consistency=linearizable")
 				if err == nil && string(item.Value) != `"new"` {
@@ -140,10 +141,10 @@ func TestWokenLeader(t *testing.T) {
 // partitioned from the other nodes, so that for a while two nodes believe that they lead.
 func TestLinearizableOverPartition(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	h := NewHistory()
-	var clients []*Client
-	for _, m := range c.members {
+	var clients []*harness.Client
+	for _, m := range c.Members() {
 		clients = append(clients, m.Client)
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -153,7 +154,7 @@ func TestLinearizableOverPartition(t *testing.T) {
 		old := c.Leader()
 		h.waitMore(t, 100)
 		c.Partition(old)
-		others := slices.DeleteFunc(c.Running(), func(m *Member) bool { return m == old })
+		others := slices.DeleteFunc(c.Running(), func(m *harness.Member) bool { return m == old })
 		waitOtherLeader(t, others[0].Client, old.ID)
 		since := time.Now()
 		for _, m := range others {
@@ -169,12 +170,12 @@ func TestLinearizableOverPartition(t *testing.T) {
 }
 
 // waitOtherLeader waits until c's node reports a leader other than old.
-func waitOtherLeader(t testing.TB, c *Client, old string) {
+func waitOtherLeader(t testing.TB, c *harness.Client, old string) {
 	t.Helper()
 	clienttest.WaitFor(t, "another leader than "+old, func() error {
-		v, err := c.Cluster(requestContext(t))
+		v, err := c.Cluster(harness.RequestContext(t))
 		if err == nil && (v.Leader == nil || *v.Leader == old) {
-			err = errNotYet
+			err = harness.ErrNotYet
 		}
 		return err
 	})
@@ -182,10 +183,10 @@ func waitOtherLeader(t testing.TB, c *Client, old string) {
 
 // waitWrite waits until c's node accepts a write. Writes that were in flight to a lost leader must not
 // block later writes.
-func waitWrite(t testing.TB, c *Client) {
+func waitWrite(t testing.TB, c *harness.Client) {
 	t.Helper()
 	clienttest.WaitFor(t, "a write through "+c.URL, func() error {
-		ctx, cancel := context.WithTimeout(requestContext(t), opTimeout)
+		ctx, cancel := context.WithTimeout(harness.RequestContext(t), opTimeout)
 		defer cancel()
 		_, _, err := c.Set(ctx, "any", "value")
 		return err
@@ -208,15 +209,15 @@ func (h *History) waitMore(t testing.TB, n int) {
 // stale local read from a partitioned node.
 func TestCheckerDetectsStaleReads(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	h := NewHistory()
 	leader, followers := c.Roles()
 	behind := followers[0]
-	c.must(h.Put(c.ctx(), 0, leader.Client, "k"))
+	c.Must(h.Put(c.Context(), 0, leader.Client, "k"))
 	c.WaitApplied(1)
 	c.Partition(behind)
-	c.must(h.Put(c.ctx(), 0, leader.Client, "k"))
-	if _, err := h.read(c.ctx(), 1, behind.Client, "k", "consistency=local"); err != nil {
+	c.Must(h.Put(c.Context(), 0, leader.Client, "k"))
+	if _, err := h.read(c.Context(), 1, behind.Client, "k", "consistency=local"); err != nil {
 		t.Fatal(err)
 	}
 	if result, _ := h.check(); result != porcupine.Illegal {

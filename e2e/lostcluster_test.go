@@ -3,81 +3,53 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
-
-var backupOffset = regexp.MustCompile(`(?m)^kissvdb_backup_offset (.+)$`)
-
-// waitBackedUp waits until the leader reports that the continuous backup has reached offset.
-func (c *Processes) waitBackedUp(offset uint64) {
-	c.t.Helper()
-	clienttest.WaitFor(c.t, "the continuous backup", func() error {
-		response, err := http.Get(c.Leader().URL + "/v1/metrics")
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		text, err := io.ReadAll(response.Body)
-		if err != nil {
-			return err
-		}
-		found := backupOffset.FindSubmatch(text)
-		if found == nil {
-			return fmt.Errorf("no metric in %d bytes", len(text))
-		}
-		if at, err := strconv.ParseFloat(string(found[1]), 64); err != nil || uint64(at) < offset {
-			return fmt.Errorf("%s, not %d: %w", found[1], offset, err)
-		}
-		return nil
-	})
-}
 
 // TestClusterIsLost destroys first the leader and then all nodes. A cluster restored from the continuous
 // backup must contain everything that was backed up.
 func TestClusterIsLost(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "backups")
-	c := StartProcesses(t, 3, "--backup-to", backups)
+	c := harness.StartProcesses(t, 3, "--backup-to", backups)
 	const rounds = 3
 	for i := range rounds {
-		_, offset, err := c.Followers()[0].Set(requestContext(t), fmt.Sprint("k", i), "v")
+		_, offset, err := c.Followers()[0].Set(harness.RequestContext(t), fmt.Sprint("k", i), "v")
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.waitBackedUp(offset)
+		c.WaitBackedUp(offset)
 		if i == 0 {
-			waitReadyz(t, c.Followers()[0].Client, true, "[+]backup ok\n")
+			harness.WaitReadyz(t, c.Followers()[0].Client, true, "[+]backup ok\n")
 			c.Leader().Kill()
 		}
 	}
-	c.end()
+	c.KillAll()
 
-	c = newProcesses(t, 3, "--backup-to", backups)
-	first := c.nodes[0]
-	first.command("restore", backups, "--data-dir", first.Dir)
-	c.start()
-	for _, p := range c.nodes {
+	c = harness.NewProcesses(t, 3, "--backup-to", backups)
+	first := c.Nodes()[0]
+	first.Run("restore", backups, "--data-dir", first.Dir)
+	c.Start()
+	for _, p := range c.Nodes() {
 		for i := range rounds {
-			if item, _, err := p.Get(requestContext(t), fmt.Sprint("k", i), ""); err != nil {
+			if item, _, err := p.Get(harness.RequestContext(t), fmt.Sprint("k", i), ""); err != nil {
 				t.Errorf("%s: cannot read a restored key: %+v, %v", p.ID, item, err)
 			}
 		}
 	}
-	_, offset, err := first.Set(requestContext(t), "after", "v")
+	_, offset, err := first.Set(harness.RequestContext(t), "after", "v")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.waitBackedUp(offset)
+	c.WaitBackedUp(offset)
 }
 
 // TestSIGTERMCompletesBackup checks that the continuous backup is complete if all nodes get SIGTERM at
@@ -85,23 +57,23 @@ func TestClusterIsLost(t *testing.T) {
 func TestSIGTERMCompletesBackup(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "backups")
-	c := StartProcesses(t, 3, "--backup-to", backups)
+	c := harness.StartProcesses(t, 3, "--backup-to", backups)
 	const writes = 30
 	for i := range writes {
-		if _, _, err := c.nodes[i%3].Set(requestContext(t), fmt.Sprint("k", i), "v"); err != nil {
+		if _, _, err := c.Nodes()[i%3].Set(harness.RequestContext(t), fmt.Sprint("k", i), "v"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		p.Signal(syscall.SIGTERM)
 	}
-	for _, p := range c.nodes {
-		if err := p.Wait(requestTimeout); err != nil {
+	for _, p := range c.Nodes() {
+		if err := p.Wait(harness.RequestTimeout); err != nil {
 			t.Fatalf("%s: %v", p.ID, err)
 		}
 	}
 	for _, offset := range []int{1, writes} {
-		c.nodes[0].command("inspect", backups, "--to", fmt.Sprint(offset))
+		c.Nodes()[0].Run("inspect", backups, "--to", fmt.Sprint(offset))
 	}
 }
 
@@ -110,17 +82,17 @@ func TestSIGTERMCompletesBackup(t *testing.T) {
 func TestRestoredBesideOldNodes(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
-	c := StartProcesses(t, 3)
-	restored, second, third := c.nodes[0], c.nodes[1], c.nodes[2]
-	restored.command("backup", file, "--endpoints", restored.URL)
+	c := harness.StartProcesses(t, 3)
+	restored, second, third := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+	restored.Run("backup", file, "--endpoints", restored.URL)
 	restored.Kill()
-	restored.command("restore", file, "--data-dir", restored.Dir+"-restored")
+	restored.Run("restore", file, "--data-dir", restored.Dir+"-restored")
 	if err := errors.Join(os.RemoveAll(restored.Dir), os.Rename(restored.Dir+"-restored", restored.Dir)); err != nil {
 		t.Fatal(err)
 	}
 	restored.Start()
 	clienttest.WaitFor(t, "the restored node to refuse a write", func() error {
-		_, _, err := restored.Set(requestContext(t), "k", "v")
+		_, _, err := restored.Set(harness.RequestContext(t), "k", "v")
 		if err == nil {
 			t.Fatal("two clusters take writes")
 		}
@@ -129,7 +101,7 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 		}
 		return nil
 	})
-	waitReadyz(t, restored.Client, false, "another cluster")
+	harness.WaitReadyz(t, restored.Client, false, "another cluster")
 	refusal, err := http.Get(restored.URL + "/v1/state/k")
 	if err != nil {
 		t.Fatal(err)
@@ -138,21 +110,21 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 	if id := refusal.Header.Get("Kiss-Cluster"); id != "" {
 		t.Errorf("it names cluster %s, so clients of the old one forget their writes", id)
 	}
-	if stream, err := restored.Stream(requestContext(t), 0); err == nil {
+	if stream, err := restored.Stream(harness.RequestContext(t), 0); err == nil {
 		stream.Close()
 		t.Error("the restored node serves a stream")
 	}
 	// The old node stays ready, but reports a warning.
-	waitReadyz(t, second.Client, true, "another cluster")
+	harness.WaitReadyz(t, second.Client, true, "another cluster")
 
-	for _, p := range []*Process{second, third} {
+	for _, p := range []*harness.Process{second, third} {
 		p.Kill()
 		if err := os.RemoveAll(p.Dir); err != nil {
 			t.Fatal(err)
 		}
 	}
 	second.Start()
-	waitReadyz(t, restored.Client, true, third.ID+" has no vote")
+	harness.WaitReadyz(t, restored.Client, true, third.ID+" has no vote")
 	third.Start()
 	c.WaitReady()
 }
@@ -161,10 +133,10 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 // leader's.
 func TestBackupFolderIsNotShared(t *testing.T) {
 	t.Parallel()
-	c := newProcesses(t, 3)
-	for _, p := range c.nodes {
-		p.args = append(p.args, "--backup-to", t.TempDir())
+	c := harness.NewProcesses(t, 3)
+	for _, p := range c.Nodes() {
+		p.AddFlags("--backup-to", t.TempDir())
 	}
-	c.start()
-	waitReadyz(t, c.Followers()[0].Client, true, "is not shared")
+	c.Start()
+	harness.WaitReadyz(t, c.Followers()[0].Client, true, "is not shared")
 }

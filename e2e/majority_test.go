@@ -10,13 +10,14 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // TestLostMajority loses two of three nodes permanently. The third must still serve its data, and a new
 // cluster restored from its data directory must contain every acknowledged write.
 func TestLostMajority(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3, "--sqlite-enabled")
+	c := harness.StartProcesses(t, 3, "--sqlite-enabled")
 	survivor := c.Followers()[0]
 	all := writeAllModels(t, c)
 	all.check(t, survivor)
@@ -31,29 +32,29 @@ func TestLostMajority(t *testing.T) {
 
 	survivor.Start()
 	clienttest.WaitFor(t, "the survivor to serve what it has", func() error {
-		_, err := survivor.Do(requestContext(t), http.MethodGet, "/v1/state?limit=1", nil, nil)
+		_, err := survivor.Do(harness.RequestContext(t), http.MethodGet, "/v1/state?limit=1", nil, nil)
 		return err
 	})
 	all.check(t, survivor)
-	waitReadyz(t, survivor.Client, false, "kissvdb restore")
-	if at := survivor.backup(t); at != all.offset {
+	harness.WaitReadyz(t, survivor.Client, false, "kissvdb restore")
+	if at := backup(t, survivor); at != all.offset {
 		t.Errorf("a backup of the survivor has offset %d, want %d", at, all.offset)
 	}
 	survivor.Kill()
 
-	survivor.restore(t)
-	for _, p := range c.nodes {
+	restore(t, survivor)
+	for _, p := range c.Nodes() {
 		p.Start()
 	}
 	c.WaitReady()
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		all.check(t, p)
 	}
-	item, offset, err := c.nodes[0].Set(requestContext(t), all.names[0], "again")
+	item, offset, err := c.Nodes()[0].Set(harness.RequestContext(t), all.names[0], "again")
 	if err != nil || item.Revision <= all.offset || offset <= all.offset {
 		t.Errorf("the first write after offset %d: %+v at %d, %v", all.offset, item, offset, err)
 	}
-	stream, err := c.nodes[1].Stream(requestContext(t), all.offset)
+	stream, err := c.Nodes()[1].Stream(harness.RequestContext(t), all.offset)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,22 +72,22 @@ type written struct {
 }
 
 // writeAllModels writes to every data model, through all nodes concurrently.
-func writeAllModels(t *testing.T, c *Processes) *written {
+func writeAllModels(t *testing.T, c *harness.Processes) *written {
 	t.Helper()
-	if _, err := c.nodes[0].exec(t, "CREATE TABLE t (name TEXT)"); err != nil {
+	if _, err := c.Nodes()[0].Exec(t, "CREATE TABLE t (name TEXT)"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.nodes[0].Do(requestContext(t), http.MethodPost, "/v1/vector/v", map[string]any{"dim": 1, "metric": "dot"}, nil); err != nil {
+	if _, err := c.Nodes()[0].Do(harness.RequestContext(t), http.MethodPost, "/v1/vector/v", map[string]any{"dim": 1, "metric": "dot"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	var w written
 	var mu sync.Mutex
 	var clients sync.WaitGroup
-	for i, p := range c.nodes {
+	for i, p := range c.Nodes() {
 		clients.Go(func() {
 			for j := range 10 {
 				name := fmt.Sprintf("%d-%d", i, j)
-				offset, err := p.transact(requestContext(t),
+				offset, err := transact(harness.RequestContext(t), p.Client,
 					operation{"op": "state.put", "key": name, "value": name},
 					operation{"op": "doc.put", "collection": "d", "id": name, "doc": map[string]any{"name": name}},
 					operation{"op": "vector.upsert", "collection": "v", "id": name, "vector": []int{j}},
@@ -106,27 +107,27 @@ func writeAllModels(t *testing.T, c *Processes) *written {
 }
 
 // check verifies that p returns everything that was written, once it has applied w.offset.
-func (w *written) check(t *testing.T, p *Process) {
+func (w *written) check(t *testing.T, p *harness.Process) {
 	t.Helper()
 	for _, name := range w.names {
 		for _, path := range []string{"/v1/state/" + name + "?", "/v1/doc/d/" + name + "?", "/v1/vector/v/get?id=" + name + "&"} {
-			if _, err := p.Do(requestContext(t), http.MethodGet, path+atLeast(w.offset), nil, nil); err != nil {
+			if _, err := p.Do(harness.RequestContext(t), http.MethodGet, path+harness.AtLeast(w.offset), nil, nil); err != nil {
 				t.Fatalf("%s: %s: %v", p.ID, path, err)
 			}
 		}
 	}
 	var out struct{ Rows []struct{ N int } }
-	path := "/v1/sql/query?" + atLeast(w.offset)
-	_, err := p.Do(requestContext(t), http.MethodPost, path, map[string]any{"sql": "SELECT count(DISTINCT name) AS n FROM t"}, &out)
+	path := "/v1/sql/query?" + harness.AtLeast(w.offset)
+	_, err := p.Do(harness.RequestContext(t), http.MethodPost, path, map[string]any{"sql": "SELECT count(DISTINCT name) AS n FROM t"}, &out)
 	if err != nil || len(out.Rows) != 1 || out.Rows[0].N != len(w.names) {
 		t.Fatalf("%s has rows %+v, want %d: %v", p.ID, out.Rows, len(w.names), err)
 	}
 }
 
 // backup takes a backup of a node and returns its offset.
-func (p *Process) backup(t *testing.T) uint64 {
+func backup(t *testing.T, p *harness.Process) uint64 {
 	t.Helper()
-	req, err := http.NewRequestWithContext(requestContext(t), http.MethodGet, p.URL+"/v1/backup", nil)
+	req, err := http.NewRequestWithContext(harness.RequestContext(t), http.MethodGet, p.URL+"/v1/backup", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +136,7 @@ func (p *Process) backup(t *testing.T) uint64 {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	offset, err := headerOffset(resp.Header)
+	offset, err := harness.HeaderOffset(resp.Header)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("status %d, offset %d, %v", resp.StatusCode, offset, err)
 	}
@@ -143,13 +144,13 @@ func (p *Process) backup(t *testing.T) uint64 {
 }
 
 // restore turns the data directory of the stopped node p into the first node of a new cluster.
-func (p *Process) restore(t *testing.T) {
+func restore(t *testing.T, p *harness.Process) {
 	t.Helper()
 	old := p.Dir + ".old"
 	if err := os.Rename(p.Dir, old); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(p.args[0], "restore", old, "--data-dir", p.Dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command(p.Program(), "restore", old, "--data-dir", p.Dir).CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v\n%s", err, out)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"unicode"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
@@ -26,24 +28,15 @@ func manualPages(t *testing.T) []string {
 		"e2e/README.md", "api/client/README.md",
 	}
 	for _, pattern := range []string{"docs/*.md", "docs/decisions/*.md", "docs/releases/*.md", "docs/examples/*.md"} {
-		found, err := filepath.Glob(filepath.Join("..", pattern))
+		found, err := filepath.Glob(filepath.Join(harness.Root(), pattern))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("%s: %d pages, %v", pattern, len(found), err)
 		}
 		for _, path := range found {
-			pages = append(pages, strings.TrimPrefix(filepath.ToSlash(path), "../"))
+			pages = append(pages, strings.TrimPrefix(path, harness.Root()+"/"))
 		}
 	}
 	return pages
-}
-
-func readPage(t *testing.T, page string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }
 
 // manualBlock matches a code block that TestManual runs, and the block directly after it,
@@ -75,7 +68,7 @@ var shownText = regexp.MustCompile("The page shows `([^`]+)`")
 func TestManual(t *testing.T) {
 	t.Parallel()
 	for _, page := range manualPages(t) {
-		text := readPage(t, page)
+		text := harness.ReadFile(t, page)
 		if !hasExamples(text) || strings.HasSuffix(page, ".es.md") {
 			// Skip the page. A translation need not be run, because it has the same code blocks as its
 			// original.
@@ -104,8 +97,8 @@ type walkthrough struct {
 	environ []string // the environment of the shell
 	// addresses replaces the addresses in the page with the addresses of the test's nodes.
 	addresses *strings.Replacer
-	nodes     *Processes        // the nodes that the page has started
-	variables map[string]string // the settings of the last node started
+	nodes     *harness.Processes // the nodes that the page has started
+	variables map[string]string  // the settings of the last node started
 
 	backups string // the directory that replaces backupFolder
 	// waitBackedUp waits until the continuous backup has all writes. It is nil if there is no continuous
@@ -117,21 +110,15 @@ func newWalkthrough(t *testing.T) *walkthrough {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	bin, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	python, err := filepath.Abs("../api/client/python")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &walkthrough{t: t, dir: t.TempDir(), nodes: &Processes{t: t}, variables: map[string]string{}}
+	bin := harness.Program(t)
+	python := harness.Path("api/client/python")
+	w := &walkthrough{t: t, dir: t.TempDir(), nodes: harness.NewProcesses(t, 0), variables: map[string]string{}}
 	w.environ = []string{"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "CURL_HOME=" + w.dir, "PYTHONPATH=" + python}
 	w.save(".curlrc", "silent\nshow-error\n")
-	if err := os.CopyFS(filepath.Join(w.dir, "docs/examples"), os.DirFS("../docs/examples")); err != nil {
+	if err := os.CopyFS(filepath.Join(w.dir, "docs/examples"), os.DirFS(harness.Path("docs/examples"))); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(w.nodes.end)
+	t.Cleanup(w.nodes.KillAll)
 	listen := ports.Addresses(t, 8)
 	var pairs []string
 	for i := range 4 {
@@ -154,7 +141,7 @@ var exampleScript = regexp.MustCompile(`\]\((?:examples/)?(\w+\.py)\)`)
 func (w *walkthrough) follow(page string) {
 	w.t.Helper()
 	for _, script := range exampleScript.FindAllStringSubmatch(page, -1) {
-		w.save(script[1], w.addresses.Replace(readPage(w.t, "docs/examples/"+script[1])))
+		w.save(script[1], w.addresses.Replace(harness.ReadFile(w.t, "docs/examples/"+script[1])))
 	}
 	var interpreter, program, output string
 	for _, block := range manualBlock.FindAllStringSubmatch(page, -1) {
@@ -194,10 +181,7 @@ func (w *walkthrough) follow(page string) {
 // lets the go command use the caches of this test but not the network.
 func (w *walkthrough) offline(commands string) string {
 	w.t.Helper()
-	root, err := filepath.Abs("..")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	root := harness.Root()
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
 		dir, err := exec.Command("go", "env", name).Output()
 		if err != nil {
@@ -206,7 +190,7 @@ func (w *walkthrough) offline(commands string) string {
 		w.environ = append(w.environ, name+"="+strings.TrimSpace(string(dir)))
 	}
 	w.environ = append(w.environ, "GOPROXY=off", "GOSUMDB=off")
-	replace := fmt.Sprintf("go mod edit -replace '%s=%s'\n", strings.TrimSuffix(module, "/"), root)
+	replace := fmt.Sprintf("go mod edit -replace '%s=%s'\n", strings.TrimSuffix(harness.Module, "/"), root)
 	return strings.Replace(commands, "go get ", replace+"go get ", 1)
 }
 
@@ -226,28 +210,28 @@ const backupFolder = "/mnt/backups"
 // startCluster starts the cluster of a page, with a continuous backup if the page reads one.
 func (w *walkthrough) startCluster(page string) {
 	if !strings.Contains(page, "\nkissvdb backup log "+backupFolder) {
-		w.use(StartProcesses(w.t, 3, "--sqlite-enabled"))
+		w.use(harness.StartProcesses(w.t, 3, "--sqlite-enabled"))
 		return
 	}
 	w.backups = filepath.Join(w.dir, "continuous")
-	c := StartProcesses(w.t, 3, "--sqlite-enabled", "--backup-to", w.backups)
+	c := harness.StartProcesses(w.t, 3, "--sqlite-enabled", "--backup-to", w.backups)
 	w.use(c)
 	// Keep temporary files in the test's directory, because w.try may kill a command before it has cleaned
 	// up.
 	w.environ = append(w.environ, "TMPDIR="+w.dir)
 	w.waitBackedUp = func() {
-		offset, err := c.Leader().Do(requestContext(w.t), "GET", "/v1/state?limit=1&consistency=linearizable", nil, nil)
+		offset, err := c.Leader().Do(harness.RequestContext(w.t), "GET", "/v1/state?limit=1&consistency=linearizable", nil, nil)
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		c.waitBackedUp(offset)
+		c.WaitBackedUp(offset)
 	}
 }
 
 // use directs the examples to a running cluster.
-func (w *walkthrough) use(c *Processes) {
+func (w *walkthrough) use(c *harness.Processes) {
 	var pairs []string
-	for i, p := range c.nodes {
+	for i, p := range c.Nodes() {
 		pairs = append(pairs, fmt.Sprintf("localhost:99%d7", i+1), strings.TrimPrefix(p.URL, "http://"))
 	}
 	w.addresses = strings.NewReplacer(pairs...)
@@ -262,11 +246,11 @@ const ollamaURL = "http://localhost:11434"
 func (w *walkthrough) start(block string) {
 	w.t.Helper()
 	if strings.Contains(block, ollamaURL) {
-		_, url := serveProvider(w.t, 384)
+		_, url := harness.ServeProvider(w.t, 384)
 		block = strings.ReplaceAll(block, ollamaURL, url)
 	}
 	texts := []string{block}
-	if len(w.nodes.nodes) == 0 {
+	if len(w.nodes.Nodes()) == 0 {
 		for _, i := range []string{"2", "3"} {
 			texts = append(texts, strings.NewReplacer("NODE_ID=n1", "NODE_ID=n"+i, "BIND_ADDR=db1", "BIND_ADDR=db"+i).Replace(block))
 		}
@@ -278,17 +262,16 @@ func (w *walkthrough) start(block string) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 			w.variables[name] = value
 		}
-		p := &Process{ID: w.variables["NODE_ID"], URL: "http://127.0.0.1:" + w.variables["PORT"], t: w.t, log: newTail(w.t),
-			args: []string{filepath.Join(buildDir(), "kissvdb"), "serve"}}
-		p.Client = NewClient(p.URL)
+		p := w.nodes.Add(w.variables["NODE_ID"], "http://127.0.0.1:"+w.variables["PORT"])
 		paths := strings.NewReplacer("/etc/kissvdb", filepath.Join(w.dir, "certs", p.ID), "/var/lib/kissvdb", filepath.Join(w.dir, "data", p.ID))
+		var environ []string
 		for name, value := range w.variables {
-			p.environ = append(p.environ, name+"="+paths.Replace(value))
+			environ = append(environ, name+"="+paths.Replace(value))
 		}
+		p.SetEnv(environ...)
 		if p.ID == "n1" {
-			w.environ = append(w.environ, p.environ...)
+			w.environ = append(w.environ, environ...)
 		}
-		w.nodes.nodes = append(w.nodes.nodes, p)
 		p.Start()
 	}
 	w.nodes.WaitReady()
@@ -338,12 +321,12 @@ func (w *walkthrough) browse(html string) func(text string) {
 		w.t.Log("there is no chromium to try the web page with")
 		return func(string) {}
 	}
-	opened := startChromium(w.t).open("file://" + w.save("page.html", w.addresses.Replace(html)))
+	opened := browser.Start(w.t).Open("file://" + w.save("page.html", w.addresses.Replace(html)))
 	return func(text string) {
 		w.t.Helper()
 		clienttest.WaitFor(w.t, "the web page to show "+text, func() error {
-			if shown := opened.eval("document.body.innerText"); !strings.Contains(shown, text) {
-				return fmt.Errorf("the page shows %q, and has logged %q", shown, opened.lines())
+			if shown := opened.Eval("document.body.innerText"); !strings.Contains(shown, text) {
+				return fmt.Errorf("the page shows %q, and has logged %q", shown, opened.Lines())
 			}
 			return nil
 		})
@@ -393,7 +376,7 @@ func outline(text string) (lines []string) {
 // TestSpanishPage checks that docs/PRODUCTION.md and its Spanish translation have the same code blocks and
 // the same structure.
 func TestSpanishPage(t *testing.T) {
-	english, spanish := outline(readPage(t, "docs/PRODUCTION.md")), outline(readPage(t, "docs/PRODUCTION.es.md"))
+	english, spanish := outline(harness.ReadFile(t, "docs/PRODUCTION.md")), outline(harness.ReadFile(t, "docs/PRODUCTION.es.md"))
 	for i := range max(len(english), len(spanish)) {
 		if i >= len(english) || i >= len(spanish) || english[i] != spanish[i] {
 			t.Fatalf("the pages differ in part %d of %d and %d:\n%q\n%q", i, len(english), len(spanish), english[min(i, len(english)-1)], spanish[min(i, len(spanish)-1)])
@@ -424,7 +407,7 @@ func anchors(text string) map[string]bool {
 // TestManualLinks checks that the manual's links to other pages and to source files have existing targets.
 func TestManualLinks(t *testing.T) {
 	for _, page := range manualPages(t) {
-		for _, l := range link.FindAllStringSubmatch(readPage(t, page), -1) {
+		for _, l := range link.FindAllStringSubmatch(harness.ReadFile(t, page), -1) {
 			if strings.Contains(l[1], "://") {
 				continue
 			}
@@ -433,9 +416,9 @@ func TestManualLinks(t *testing.T) {
 			if path != "" {
 				target = filepath.Join(filepath.Dir(page), path)
 			}
-			if _, err := os.Stat(filepath.Join("..", target)); err != nil {
+			if _, err := os.Stat(filepath.Join(harness.Root(), target)); err != nil {
 				t.Errorf("%s links to %s, which does not exist", page, l[1])
-			} else if anchor != "" && !anchors(readPage(t, target))[anchor] {
+			} else if anchor != "" && !anchors(harness.ReadFile(t, target))[anchor] {
 				t.Errorf("%s links to %s, which has no such heading", page, l[1])
 			}
 		}
@@ -451,10 +434,10 @@ var (
 // TestManualGoCommands checks that the packages and tests named in go commands exist.
 func TestManualGoCommands(t *testing.T) {
 	for _, page := range manualPages(t) {
-		for _, command := range goCommand.FindAllString(readPage(t, page), -1) {
+		for _, command := range goCommand.FindAllString(harness.ReadFile(t, page), -1) {
 			var sources strings.Builder
 			for _, path := range localPath.FindAllStringSubmatch(command, -1) {
-				files, _ := filepath.Glob(filepath.Join("..", path[1], "*.go"))
+				files, _ := filepath.Glob(filepath.Join(harness.Root(), path[1], "*.go"))
 				if len(files) == 0 {
 					t.Errorf("%s: %s: there is no package %s", page, command, path[1])
 				}

@@ -4,6 +4,8 @@ import (
 	"path"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // releasedLinks lists the places in the manual that released programs, clients, charts and alerts name.
@@ -77,7 +79,7 @@ var releasedLinks = []string{
 func TestManualReleasedLinks(t *testing.T) {
 	for _, released := range releasedLinks {
 		page, anchor, _ := strings.Cut(released, "#")
-		text := readPage(t, page)
+		text := harness.ReadFile(t, page)
 		if !anchors(text)[anchor] {
 			t.Errorf("a release links to %s, but the page has no such anchor", released)
 		}
@@ -92,7 +94,7 @@ func TestManualReleasedLinks(t *testing.T) {
 func linksOf(t *testing.T, page string) map[string]bool {
 	t.Helper()
 	targets := map[string]bool{}
-	for _, l := range link.FindAllStringSubmatch(readPage(t, page), -1) {
+	for _, l := range link.FindAllStringSubmatch(harness.ReadFile(t, page), -1) {
 		targets[path.Join(path.Dir(page), l[1])] = true
 	}
 	return targets
@@ -115,7 +117,7 @@ func TestManualProcedures(t *testing.T) {
 		{"How do I replace a leaked API key?", "docs/SECURITY.md#replace-a-key"},
 	} {
 		page, anchor, _ := strings.Cut(c.procedure, "#")
-		if !linked[page] || !anchors(readPage(t, page))[anchor] {
+		if !linked[page] || !anchors(harness.ReadFile(t, page))[anchor] {
 			t.Errorf("%s The README does not lead to %s", c.question, c.procedure)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // section is a heading of the manual and the text up to the next one.
@@ -16,7 +17,7 @@ type section struct {
 }
 
 func sections(t *testing.T, page string) (all []section) {
-	text := readPage(t, page)
+	text := harness.ReadFile(t, page)
 	code := fenced.FindAllStringIndex(text, -1)
 	headings := slices.DeleteFunc(heading.FindAllStringSubmatchIndex(text, -1), func(h []int) bool {
 		return slices.ContainsFunc(code, func(block []int) bool { return block[0] < h[0] && h[0] < block[1] })

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var mariadbServer = flag.String("mariadb", "", "the path of mariadbd; empty = skip TestMoveFromMariaDB")
@@ -81,7 +82,7 @@ func TestMoveFromMariaDB(t *testing.T) {
 	}
 	steps := importSteps(t, "MySQL and MariaDB", 1)
 	w := newWalkthrough(t)
-	w.use(StartProcesses(t, 3, "--sqlite-enabled"))
+	w.use(harness.StartProcesses(t, 3, "--sqlite-enabled"))
 	w.startMariaDB()
 	for _, columns := range togetherAndAlone(mariadbColumns()) {
 		w.fillMariaDB(columns)

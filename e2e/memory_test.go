@@ -2,13 +2,12 @@ package e2e
 
 import (
 	"fmt"
-	"io"
 	"net/http"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // TestReadsLeaveMemoryToWrites sends concurrent finds and searches to a follower whose memory is too small
@@ -18,18 +17,18 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 	t.Parallel()
 	const items, fields, values = 50, 6, 1000 // each distinct value takes 100 bytes of an index
 	const memory = 48 << 20
-	c := newProcesses(t, 3)
-	for _, p := range c.nodes {
-		p.args = append([]string{"env", fmt.Sprint("GOMEMLIMIT=", memory)}, p.args...)
+	c := harness.NewProcesses(t, 3)
+	for _, p := range c.Nodes() {
+		p.SetWrapper("env", fmt.Sprint("GOMEMLIMIT=", memory))
 	}
-	c.start()
+	c.Start()
 	leader, followers := c.Roles()
 	follower := followers[0]
 	var offset uint64
 	write := func(method, path string, body any) {
 		t.Helper()
 		var err error
-		if offset, err = leader.Do(requestContext(t), method, path, body, nil); err != nil {
+		if offset, err = leader.Do(harness.RequestContext(t), method, path, body, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,7 +53,7 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 			readers.Go(func() {
 				for range 6 {
 					var found struct{ Documents, Hits []struct{ ID string } }
-					_, err := follower.Do(requestContext(t), http.MethodPost, path+"?"+atLeast(offset), body, &found)
+					_, err := follower.Do(harness.RequestContext(t), http.MethodPost, path+"?"+harness.AtLeast(offset), body, &found)
 					if got := fmt.Sprint(append(found.Documents, found.Hits...)); err != nil || got != "[{42}]" {
 						t.Errorf("%s %v: got %s, %v; want only item 42", path, filter, got, err)
 					}
@@ -65,29 +64,12 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 	readers.Wait()
 
 	const indexes = `kissvdb_cache_bytes{cache="indexes"}`
-	full := metricValue(t, follower, indexes)
-	if refused := metricValue(t, follower, "kissvdb_index_cache_refusals_total"); full == 0 || full > 0.65*memory || refused == 0 {
+	full := harness.MetricValue(t, follower, indexes)
+	if refused := harness.MetricValue(t, follower, "kissvdb_index_cache_refusals_total"); full == 0 || full > 0.65*memory || refused == 0 {
 		t.Fatalf("the indexes take %.0f bytes, and %.0f were refused", full, refused)
 	}
-	for i := 0; metricValue(t, follower, indexes) > full*3/4; i++ {
+	for i := 0; harness.MetricValue(t, follower, indexes) > full*3/4; i++ {
 		write(http.MethodPut, fmt.Sprint("/v1/state/k", i), map[string]any{"value": strings.Repeat("x", 100_000)})
 	}
 	write(http.MethodPut, "/v1/state/k", map[string]any{"value": 1})
-}
-
-// metricValue returns the value of a series in the metrics of a node.
-func metricValue(t testing.TB, p *Process, series string) float64 {
-	t.Helper()
-	res, err := p.roundTrip(requestContext(t), http.MethodGet, "/v1/metrics", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	text, _ := io.ReadAll(res.Body)
-	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(series) + ` (.*)$`).FindSubmatch(text)
-	if found == nil {
-		t.Fatalf("no metric %s", series)
-	}
-	value, _ := strconv.ParseFloat(string(found[1]), 64)
-	return value
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // TestMirror checks that docs/examples/mirror.py keeps its SQLite copy equal to the cluster across its own
@@ -21,7 +22,7 @@ import (
 func TestMirror(t *testing.T) {
 	t.Parallel()
 	source := startShop(t, "--wal-segment-max-bytes", "1048576", "--wal-retention-segments", "2", "--live-broadcast-capacity", "16")
-	m := &mirror{t: t, proxy: startSwitch(t, source.Process), file: filepath.Join(t.TempDir(), "mirror.db")}
+	m := &mirror{t: t, proxy: harness.StartSwitch(t, source.Process), file: filepath.Join(t.TempDir(), "mirror.db")}
 	source.sell()
 	m.start()
 	m.waitFor(source)
@@ -56,7 +57,7 @@ func TestMirror(t *testing.T) {
 	m.waitFor(source)
 
 	for _, next := range []*shop{restored, startShop(t)} {
-		m.proxy.switchTo(next.Process)
+		m.proxy.SwitchTo(next.Process)
 		m.waitFor(next)
 		next.sell()
 		m.waitFor(next)
@@ -65,21 +66,21 @@ func TestMirror(t *testing.T) {
 
 // A shop is a cluster in which the totals of the invoices add up to the number of customers.
 type shop struct {
-	*Process
+	*harness.Process
 	sales int
 }
 
 func startShop(t *testing.T, flags ...string) *shop {
-	s := &shop{Process: StartProcesses(t, 1, append(flags, "--sqlite-enabled")...).nodes[0]}
+	s := &shop{Process: harness.StartProcesses(t, 1, append(flags, "--sqlite-enabled")...).Nodes()[0]}
 	s.commit(`{"op":"sql.exec","sql":"CREATE TABLE invoices (id INTEGER PRIMARY KEY, total)"}`)
 	return s
 }
 
 func (s *shop) commit(operations ...string) uint64 {
 	body := json.RawMessage(`{"operations":[` + strings.Join(operations, ",") + `]}`)
-	offset, err := s.Do(s.t.Context(), "POST", "/v1/tx", body, nil)
+	offset, err := s.Do(s.T().Context(), "POST", "/v1/tx", body, nil)
 	if err != nil {
-		s.t.Error(err)
+		s.T().Error(err)
 	}
 	return offset
 }
@@ -103,14 +104,14 @@ func (s *shop) sellAfter(empty int) uint64 {
 
 // keepSelling sells until stop is called or the test ends.
 func (s *shop) keepSelling() (stop func()) {
-	ctx, cancel := context.WithCancel(s.t.Context())
+	ctx, cancel := context.WithCancel(s.T().Context())
 	var selling sync.WaitGroup
 	selling.Go(func() {
 		for pace := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-pace {
 			s.sell()
 		}
 	})
-	s.t.Cleanup(selling.Wait)
+	s.T().Cleanup(selling.Wait)
 	return func() {
 		cancel()
 		selling.Wait()
@@ -119,11 +120,11 @@ func (s *shop) keepSelling() (stop func()) {
 
 // dropHistory writes until the event at offset is no longer kept.
 func (s *shop) dropHistory(offset uint64) {
-	clienttest.WaitFor(s.t, "a gap", func() error {
+	clienttest.WaitFor(s.T(), "a gap", func() error {
 		for range 10 {
 			s.commit(`{"op":"state.put","key":"filler","value":"` + strings.Repeat("x", 50_000) + `"}`)
 		}
-		stream, err := s.Stream(s.t.Context(), offset-1)
+		stream, err := s.Stream(s.T().Context(), offset-1)
 		if err != nil {
 			return err
 		}
@@ -138,14 +139,14 @@ func (s *shop) dropHistory(offset uint64) {
 // A mirror is the mirror.py process under test, together with its SQLite file.
 type mirror struct {
 	t     *testing.T
-	proxy *nodeSwitch
+	proxy *harness.Switch
 	file  string
 	cmd   *exec.Cmd
 }
 
 func (m *mirror) start() {
-	m.cmd = scriptCommand(m.t, "python3", "../docs/examples/mirror.py", m.proxy.URL, m.file)
-	m.cmd.Stderr = newTail(m.t)
+	m.cmd = scriptCommand(m.t, "python3", harness.Path("docs/examples/mirror.py"), m.proxy.URL, m.file)
+	m.cmd.Stderr = harness.NewLog(m.t)
 	startForTest(m.t, m.cmd)
 }
 

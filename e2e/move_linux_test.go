@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // accountRows is the size of the table accounts, which the tests move between KissVDB and other databases.
@@ -32,7 +34,7 @@ func togetherAndAlone(columns []movedColumn) [][]movedColumn {
 
 // importSteps returns the n blocks of commands in a section of the manual's page on import and export.
 func importSteps(t *testing.T, heading string, n int) (steps []string) {
-	_, section, _ := strings.Cut(readPage(t, "docs/IMPORT.md"), "\n## "+heading+"\n")
+	_, section, _ := strings.Cut(harness.ReadFile(t, "docs/IMPORT.md"), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, match := range regexp.MustCompile("(?s)```bash\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		steps = append(steps, match[1])

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/api/openid/openidtest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // series maps the name of each scraped metric to its label sets.
@@ -27,9 +28,9 @@ var (
 	labelUse   = regexp.MustCompile(`\{\{\s*(?:\$labels\.)?(\w+)\s*\}\}`)
 )
 
-func scrape(t *testing.T, node *Process) series {
+func scrape(t *testing.T, node *harness.Process) series {
 	t.Helper()
-	response, err := node.roundTrip(requestContext(t), http.MethodGet, "/v1/metrics", nil)
+	response, err := node.RoundTrip(harness.RequestContext(t), http.MethodGet, "/v1/metrics", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,12 +125,12 @@ type dashboard struct {
 // the links of the alerts lead to sections of the manual.
 func TestObservability(t *testing.T) {
 	t.Parallel()
-	flags := append(certificates(t), "--sqlite-enabled", "--backup-to", t.TempDir(), "--api-key", exampleKey,
+	flags := append(harness.Certificates(t), "--sqlite-enabled", "--backup-to", t.TempDir(), "--api-key", harness.APIKey,
 		"--oidc-sql-set", "app", "--oidc-issuer", openidtest.Start(t).URL, "--oidc-audience", openidtest.Audience)
-	_, provider := serveProvider(t, 4)
+	_, provider := harness.ServeProvider(t, 4)
 	flags = append(flags, "--embed-url", provider)
-	node := StartProcesses(t, 1, flags...).nodes[0]
-	node.Key = exampleKey
+	node := harness.StartProcesses(t, 1, flags...).Nodes()[0]
+	node.Key = harness.APIKey
 	for _, r := range []struct{ method, path, body string }{
 		{"PUT", "/v1/state/a", `{"value":1}`},
 		{"GET", "/v1/state/a", ""},
@@ -143,7 +144,7 @@ func TestObservability(t *testing.T) {
 		if r.body != "" {
 			body = json.RawMessage(r.body)
 		}
-		if _, err := node.Do(requestContext(t), r.method, r.path, body, nil); err != nil && !strings.Contains(err.Error(), "stale_read") {
+		if _, err := node.Do(harness.RequestContext(t), r.method, r.path, body, nil); err != nil && !strings.Contains(err.Error(), "stale_read") {
 			t.Fatal(err)
 		}
 	}
@@ -158,7 +159,7 @@ func TestObservability(t *testing.T) {
 }
 
 func checkDashboard(t *testing.T, live series) {
-	text, err := os.ReadFile("../docs/observability/dashboard.json")
+	text, err := os.ReadFile(harness.Path("docs/observability/dashboard.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +183,7 @@ func checkDashboard(t *testing.T, live series) {
 }
 
 func checkAlerts(t *testing.T, live series) {
-	text, err := os.ReadFile("../docs/observability/alerts.yml")
+	text, err := os.ReadFile(harness.Path("docs/observability/alerts.yml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +207,7 @@ func checkAlerts(t *testing.T, live series) {
 			t.Errorf("%s: %v", rule.Alert, err)
 		}
 		page, anchor, _ := strings.Cut(strings.TrimPrefix(about.Runbook, "https://github.com/kissvdb/kissvdb/blob/main/"), "#")
-		if about.Description == "" || !anchors(readPage(t, page))[anchor] {
+		if about.Description == "" || !anchors(harness.ReadFile(t, page))[anchor] {
 			t.Errorf("%s does not say what to do: %q, %s", rule.Alert, about.Description, about.Runbook)
 		}
 	}

@@ -12,47 +12,49 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
 // TestPoll uses docs/examples/poll in two windows, which stay open through a migration and the death of each node.
 func TestPoll(t *testing.T) {
 	t.Parallel()
-	c := startKeyed(t, exampleKey, "--sqlite-enabled")
+	c := harness.StartKeyed(t, harness.APIKey, "--sqlite-enabled")
 	app := servePoll(t, c)
-	browser := startChromium(t)
-	ana := pollPage{browser.open(app.url)}
+	browser := browser.Start(t)
+	ana := pollPage{browser.Open(app.url)}
 	ana.signIn("mistyped")
-	ana.waitFor("the refusal", "problem.textContent !== '' && poll.hidden")
-	ana.follow("#sign-out")
+	ana.WaitFor("the refusal", "problem.textContent !== '' && poll.hidden")
+	ana.Follow("#sign-out")
 	ana.signIn(app.token("Ana O'Núñez"))
-	ana.reload() // She stays signed in.
-	ana.waitFor("her name", `user.textContent === "Ana O'Núñez"`)
+	ana.Reload() // She stays signed in.
+	ana.WaitFor("her name", `user.textContent === "Ana O'Núñez"`)
 	ana.suggest("ramen")
 	ana.expect("“ramen” is on the list already.")
 	ana.suggest("<i>Tacos")
 	ana.expect("✓ <i>Tacos 1")
 
-	ben := pollPage{browser.open(app.url)}
+	ben := pollPage{browser.Open(app.url)}
 	ben.signIn(app.token("Ben"))
 	ben.expect("<i>Tacos 1")
-	ben.bypass(c.nodes[0].URL)
+	ben.bypass(c.Nodes()[0].URL)
 
 	app.renameColumn()
 	for i, label := range []string{"Ceviche", "Ramen", "Falafel"} {
-		c.nodes[i].Kill()
-		ben.eval(fmt.Sprintf("document.querySelectorAll('.vote')[%d].click()", i))
+		c.Nodes()[i].Kill()
+		ben.Eval(fmt.Sprintf("document.querySelectorAll('.vote')[%d].click()", i))
 		ben.expect("✓ " + label + " 1, <i>Tacos 1")
 		ana.expect(label + " 1, ✓ <i>Tacos 1")
-		c.nodes[i].Start()
+		c.Nodes()[i].Start()
 		c.WaitReady()
 	}
-	ana.eval("withdraw.click()")
+	ana.Eval("withdraw.click()")
 	ben.expect("✓ Falafel 1")
-	ana.waitFor("the form", "choices.children.length === 4 && !suggest.hidden")
+	ana.WaitFor("the form", "choices.children.length === 4 && !suggest.hidden")
 
 	// The browser itself logs refused requests and broken connections.
 	expected := regexp.MustCompile(`^error: Failed to load resource: `)
-	if lines := slices.DeleteFunc(slices.Concat(ana.lines(), ben.lines()), expected.MatchString); len(lines) > 0 {
+	if lines := slices.DeleteFunc(slices.Concat(ana.Lines(), ben.Lines()), expected.MatchString); len(lines) > 0 {
 		t.Errorf("the consoles show %q", lines)
 	}
 }
@@ -61,12 +63,12 @@ const pollDir = "docs/examples/poll"
 
 // TestTutorialExcerpts checks that the tutorial quotes the poll's statements as they are.
 func TestTutorialExcerpts(t *testing.T) {
-	excerpts := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(readPage(t, "docs/TUTORIAL.md"), -1)
+	excerpts := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(harness.ReadFile(t, "docs/TUTORIAL.md"), -1)
 	if len(excerpts) == 0 {
 		t.Fatal("the tutorial quotes no SQL")
 	}
 	for _, excerpt := range excerpts {
-		if !strings.Contains(readPage(t, pollDir+"/statements/poll.sql"), excerpt[1]) {
+		if !strings.Contains(harness.ReadFile(t, pollDir+"/statements/poll.sql"), excerpt[1]) {
 			t.Errorf("the poll lacks:\n%s", excerpt[1])
 		}
 	}
@@ -78,14 +80,14 @@ type pollApp struct {
 	url string
 }
 
-func servePoll(t *testing.T, c *Processes) pollApp {
+func servePoll(t *testing.T, c *harness.Processes) pollApp {
 	t.Helper()
 	w := newWalkthrough(t)
 	w.use(c)
-	w.environ = append(w.environ, "RUSTKISS_API_KEY="+exampleKey)
+	w.environ = append(w.environ, "RUSTKISS_API_KEY="+harness.APIKey)
 	w.try("kissvdb deploy "+pollDir, "")
 	const config = pollDir + "/public/config.js"
-	w.save(config, w.addresses.Replace(readPage(t, config)))
+	w.save(config, w.addresses.Replace(harness.ReadFile(t, config)))
 	server := httptest.NewServer(http.FileServer(http.Dir(filepath.Join(w.dir, pollDir, "public"))))
 	t.Cleanup(server.Close)
 	return pollApp{w, server.URL}
@@ -104,36 +106,36 @@ func (a pollApp) token(user string) string {
 func (a pollApp) renameColumn() {
 	a.t.Helper()
 	const statements = pollDir + "/statements/poll.sql"
-	a.save(statements, strings.ReplaceAll(readPage(a.t, statements), "voter", "user_id"))
+	a.save(statements, strings.ReplaceAll(harness.ReadFile(a.t, statements), "voter", "user_id"))
 	a.save(pollDir+"/migrations/002_user_id.sql", "ALTER TABLE votes RENAME COLUMN voter TO user_id")
 	a.try("kissvdb deploy "+pollDir, "migration 002_user_id.sql ... deployed")
 }
 
 // pollPage is the poll, open in a browser window. Its expressions refer to elements by their ids.
-type pollPage struct{ *tab }
+type pollPage struct{ *browser.Page }
 
 func (p pollPage) fill(form, text string) {
-	p.t.Helper()
-	p.waitFor(form, "document.querySelector('"+form+":not([hidden]) button:enabled') !== null")
-	p.eval("document.querySelector('" + form + " input').select()")
-	p.write(text)
+	p.T().Helper()
+	p.WaitFor(form, "document.querySelector('"+form+":not([hidden]) button:enabled') !== null")
+	p.Eval("document.querySelector('" + form + " input').select()")
+	p.Type(text)
 }
 
 func (p pollPage) signIn(token string) {
-	p.t.Helper()
+	p.T().Helper()
 	p.fill("#token", token)
-	p.follow("#token button")
+	p.Follow("#token button")
 }
 
 func (p pollPage) suggest(label string) {
-	p.t.Helper()
+	p.T().Helper()
 	p.fill("#suggest", label)
-	p.eval("document.querySelector('#suggest button').click()")
+	p.Eval("document.querySelector('#suggest button').click()")
 }
 
 // bypass makes calls with the user's token that the page would not make. None of them may have an effect.
 func (p pollPage) bypass(node string) {
-	p.t.Helper()
+	p.T().Helper()
 	for call, want := range map[string]string{
 		"exec('CALL vote', { choice: 99 })":                  "SQLITE_CONSTRAINT_FOREIGNKEY",
 		"exec('CALL vote', { choice: 2, _sub: 'Eve' })":      "invalid_argument",
@@ -141,23 +143,23 @@ func (p pollPage) bypass(node string) {
 		"exec('CALL withdraw', { choice: 5 })":               "0 rows",
 		"live('SELECT * FROM votes').next()":                 "forbidden",
 	} {
-		got := p.eval(`import('` + node + `/client.js')
+		got := p.Eval(`import('` + node + `/client.js')
 			.then(({ KissVDB }) => new KissVDB(undefined, { key: sessionStorage.token, learn: false }).` + call + `)
 			.then(result => result.rows_affected + ' rows', error => error.sqlite_code ?? error.code)`)
 		if got != want {
-			p.t.Errorf("%s: got %s, want %s", call, got, want)
+			p.T().Errorf("%s: got %s, want %s", call, got, want)
 		}
 	}
 }
 
 // expect waits until the page shows these choices with votes, followed by any errors. A tick marks the user's vote.
 func (p pollPage) expect(want string) {
-	p.t.Helper()
-	clienttest.WaitFor(p.t, "the poll to show "+want, func() error {
-		got := p.eval(`[...document.querySelectorAll('.vote, [role=alert]:not(:empty, [hidden])')]
+	p.T().Helper()
+	clienttest.WaitFor(p.T(), "the poll to show "+want, func() error {
+		got := p.Eval(`[...document.querySelectorAll('.vote, [role=alert]:not(:empty, [hidden])')]
 			.map(e => (e.ariaPressed === 'true' ? '✓ ' : '') + e.textContent).filter(text => !text.endsWith(' 0')).join(', ')`)
 		if got != want {
-			return fmt.Errorf("%s; %s", got, p.lines())
+			return fmt.Errorf("%s; %s", got, p.Lines())
 		}
 		return nil
 	})

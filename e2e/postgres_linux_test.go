@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var postgresDir = flag.String("postgres", "", "the directory of PostgreSQL's programs; empty = skip TestMoveFromPostgres")
@@ -81,7 +83,7 @@ func TestMoveFromPostgres(t *testing.T) {
 	copyText := strings.NewReplacer(" CSV HEADER", "", "--dialect postgres", "--dialect mysql").Replace(copyCSV)
 	export := importSteps(t, "Exported tables", 1)[0]
 	w := newWalkthrough(t)
-	w.use(StartProcesses(t, 3, "--sqlite-enabled"))
+	w.use(harness.StartProcesses(t, 3, "--sqlite-enabled"))
 	w.environ = append(w.environ, "PGHOST="+startPostgres(t), "PGUSER=postgres")
 	w.psql("CREATE TYPE mood AS ENUM ('t', 'f')")
 

@@ -3,6 +3,7 @@ package e2e
 import (
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -10,10 +11,10 @@ import (
 func TestStoppingLeaderRespectsPriorities(t *testing.T) {
 	t.Parallel()
 	priorities := map[string]int{"n1": -1, "n2": 4, "n3": 5}
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.Priority = priorities[cfg.ID] }})
+	c := harness.Start(t, 3, harness.Options{Node: func(cfg *node.Config) { cfg.Priority = priorities[cfg.ID] }})
 	// The leader passes over a voter that is slow to answer, as may happen on a busy machine.
 	for range 3 {
-		c.transferLeadership("n3")
+		transferLeadership(c, "n3")
 		stopped := c.Leader()
 		stopped.Stop()
 		if c.Leader().ID == "n2" {

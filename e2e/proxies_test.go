@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
@@ -85,10 +86,10 @@ func TestProxies(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")
 	}
-	c := StartProcesses(t, 3, "--drain-secs", "10", "--sqlite-enabled")
+	c := harness.StartProcesses(t, 3, "--drain-secs", "10", "--sqlite-enabled")
 	for _, kind := range proxyKinds {
 		t.Run(kind.name, func(t *testing.T) {
-			p := startProxy(t, kind.name, c.urls())
+			p := startProxy(t, kind.name, c.URLs())
 			t.Run("fresh reads", func(t *testing.T) { testFreshReads(t, p) })
 			t.Run("keys", func(t *testing.T) { testProxiedKeys(t, p) })
 			t.Run("paths", func(t *testing.T) { testProxiedPaths(t, p) })
@@ -107,13 +108,13 @@ func TestProxies(t *testing.T) {
 			}
 			t.Run("live query", func(t *testing.T) { testProxiedLiveQuery(t, c, p) })
 			t.Run("nodes die", func(t *testing.T) {
-				testProxiedWrites(t, c, p, kind.repeats > 0, func(node *Process) { node.Kill() })
+				testProxiedWrites(t, c, p, kind.repeats > 0, func(node *harness.Process) { node.Kill() })
 			})
 			t.Run("rolling restart", func(t *testing.T) {
-				testProxiedWrites(t, c, p, true, func(node *Process) {
+				testProxiedWrites(t, c, p, true, func(node *harness.Process) {
 					node.Signal(syscall.SIGTERM)
 					waitDrained(t, p, node)
-					if err := node.Wait(requestTimeout); err != nil {
+					if err := node.Wait(harness.RequestTimeout); err != nil {
 						t.Errorf("%s ended with %v", node.ID, err)
 					}
 				})
@@ -122,15 +123,8 @@ func TestProxies(t *testing.T) {
 	}
 }
 
-func (c *Processes) urls() (urls []string) {
-	for _, node := range c.nodes {
-		urls = append(urls, node.URL)
-	}
-	return urls
-}
-
 // startProxy starts one of the proxyKinds in front of the three nodes, and returns a client of it.
-func startProxy(t *testing.T, name string, nodes []string) *Client {
+func startProxy(t *testing.T, name string, nodes []string) *harness.Client {
 	t.Helper()
 	for _, kind := range proxyKinds {
 		if kind.name != name {
@@ -144,14 +138,14 @@ func startProxy(t *testing.T, name string, nodes []string) *Client {
 		}
 		args := kind.command(dir, config, address)
 		cmd := exec.Command(args[0], args[1:]...)
-		log := newTail(t)
+		log := harness.NewLog(t)
 		cmd.Stdout, cmd.Stderr = log, log
 		startForTest(t, cmd)
 		scheme := "http://"
 		if kind.secure {
 			scheme = "https://"
 		}
-		p := &Client{URL: scheme + address, HTTP: &http.Client{Transport: &http.Transport{
+		p := &harness.Client{URL: scheme + address, HTTP: &http.Client{Transport: &http.Transport{
 			MaxIdleConnsPerHost: 64, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		}}}
 		t.Cleanup(p.Close)
@@ -183,7 +177,7 @@ func startForTest(t *testing.T, cmd *exec.Cmd) {
 // manualConfig returns a file of docs/examples/proxies, adapted to the addresses and files of this test.
 func manualConfig(t *testing.T, nodes []string, file, dir, address string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../docs/examples/proxies", file))
+	text, err := os.ReadFile(harness.Path("docs/examples/proxies/" + file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,8 +222,8 @@ func writeCertificate(t *testing.T, dir string) (cert, both string) {
 
 // testFreshReads checks that the proxy does not cache responses, by repeatedly writing a value and reading
 // it back from the same URL.
-func testFreshReads(t *testing.T, p *Client) {
-	ctx := requestContext(t)
+func testFreshReads(t *testing.T, p *harness.Client) {
+	ctx := harness.RequestContext(t)
 	for i := range 30 {
 		value := fmt.Sprint(i)
 		_, offset, err := p.Set(ctx, "fresh", value)
@@ -249,7 +243,7 @@ func testFreshReads(t *testing.T, p *Client) {
 }
 
 // fetch sends req and returns the response body. It fails t unless the status is 200.
-func fetch(t *testing.T, p *Client, req *http.Request) string {
+func fetch(t *testing.T, p *harness.Client, req *http.Request) string {
 	t.Helper()
 	resp, err := p.HTTP.Do(req)
 	if err != nil {
@@ -265,11 +259,11 @@ func fetch(t *testing.T, p *Client, req *http.Request) string {
 
 // testProxiedKeys writes keys that a proxy might normalize or misinterpret, with and without the path
 // prefix /kiss. The keys "." and ".." are escaped as the Go client escapes them.
-func testProxiedKeys(t *testing.T, p *Client) {
-	ctx := requestContext(t)
-	below := &Client{URL: p.URL + "/kiss", HTTP: p.HTTP}
+func testProxiedKeys(t *testing.T, p *harness.Client) {
+	ctx := harness.RequestContext(t)
+	below := &harness.Client{URL: p.URL + "/kiss", HTTP: p.HTTP}
 	for _, key := range []string{"a/b", "a//b", "a b", "a+b", "a%2Fb", "a?b#c", "mañana", "a\\b", "a/../b", "a;b", "kiss"} {
-		for _, to := range []*Client{p, below} {
+		for _, to := range []*harness.Client{p, below} {
 			if item, _, err := to.Set(ctx, key, "x"); err != nil || item.Key != key {
 				t.Errorf("%s: put %q: %q, %v", to.URL, key, item.Key, err)
 			}
@@ -279,9 +273,9 @@ func testProxiedKeys(t *testing.T, p *Client) {
 		}
 	}
 	for path, key := range map[string]string{"/v1/state/%2E": ".", "/v1/state/%2E%2E": ".."} {
-		for _, to := range []*Client{p, below} {
-			var item Item
-			if _, err := to.Do(ctx, http.MethodPut, path, Put{Value: []byte("1")}, &item); err != nil || item.Key != key {
+		for _, to := range []*harness.Client{p, below} {
+			var item harness.Item
+			if _, err := to.Do(ctx, http.MethodPut, path, harness.Put{Value: []byte("1")}, &item); err != nil || item.Key != key {
 				t.Errorf("%s: put %q: %q, %v", to.URL, key, item.Key, err)
 			}
 		}
@@ -290,8 +284,8 @@ func testProxiedKeys(t *testing.T, p *Client) {
 
 // testProxiedPaths checks that the proxy removes the prefix /kiss and nothing else. If it cleaned the path, deleting
 // the document "." would delete its collection.
-func testProxiedPaths(t *testing.T, p *Client) {
-	ctx := requestContext(t)
+func testProxiedPaths(t *testing.T, p *harness.Client) {
+	ctx := harness.RequestContext(t)
 	for _, collection := range []string{"/v1/doc/kiss/", "/kiss/v1/doc/kiss/"} {
 		if _, err := p.Do(ctx, http.MethodPut, collection+"1", map[string]int{"n": 1}, nil); err != nil {
 			t.Fatalf("put into %s: %v", collection, err)
@@ -307,8 +301,8 @@ func testProxiedPaths(t *testing.T, p *Client) {
 
 // testEventsUnbuffered checks that the proxy does not buffer events. It looks only at the lowest latency,
 // because buffering delays every event, whereas a busy machine delays only some.
-func testEventsUnbuffered(t *testing.T, p *Client) {
-	ctx := requestContext(t)
+func testEventsUnbuffered(t *testing.T, p *harness.Client) {
+	ctx := harness.RequestContext(t)
 	_, offset, err := p.Set(ctx, "event", "first")
 	if err != nil {
 		t.Fatal(err)
@@ -341,8 +335,8 @@ func testEventsUnbuffered(t *testing.T, p *Client) {
 
 // testProxiedPages checks that the files to which the API documentation page and the console refer can be
 // loaded through the proxy.
-func testProxiedPages(t *testing.T, p *Client) {
-	ctx := requestContext(t)
+func testProxiedPages(t *testing.T, p *harness.Client) {
+	ctx := harness.RequestContext(t)
 	for _, page := range []string{"/docs", "/docs/", "/kiss/docs", "/kiss/docs/", "/", "/kiss/"} {
 		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, p.URL+page, nil)
 		resp, err := p.HTTP.Do(req)
@@ -369,10 +363,10 @@ func testProxiedPages(t *testing.T, p *Client) {
 
 // testLostResponses lets a node execute a write, and then breaks the connection before the proxy gets the
 // response. The proxy must retry the write, which must take effect only once.
-func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
-	ctx := requestContext(t)
+func testLostResponses(t *testing.T, c *harness.Processes, proxy string, most int) {
+	ctx := harness.RequestContext(t)
 	var losing atomic.Bool
-	p := startProxy(t, proxy, c.fronts(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+	p := startProxy(t, proxy, fronts(t, c, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if strings.HasPrefix(r.URL.Path, "/v1/") && r.URL.Path != "/v1/health" && losing.CompareAndSwap(true, false) {
 			node.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
@@ -385,10 +379,10 @@ func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 	zero := uint64(0)
 	for i, size := range []int{1, most / 10, most} {
 		// A proxy avoids a node for a moment after a broken connection.
-		waitUsesNodes(t, p, c.nodes...)
+		waitUsesNodes(t, p, c.Nodes()...)
 		losing.Store(true)
 		value := []byte(strconv.Quote(strings.Repeat("v", size)))
-		if item, _, err := p.Put(ctx, fmt.Sprintf("%s-lost-%d", proxy, i), Put{Value: value, IfRevision: &zero}); err != nil || item.Revision != 1 || losing.Load() {
+		if item, _, err := p.Put(ctx, fmt.Sprintf("%s-lost-%d", proxy, i), harness.Put{Value: value, IfRevision: &zero}); err != nil || item.Revision != 1 || losing.Load() {
 			t.Errorf("put of %d bytes: revision %d, %v; lost: %t", len(value), item.Revision, err, !losing.Load())
 		}
 		losing.Store(true)
@@ -404,7 +398,7 @@ func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 
 // waitDrained waits until the proxy stops sending requests to node, and checks that node is still running
 // but not ready.
-func waitDrained(t *testing.T, p *Client, node *Process) {
+func waitDrained(t *testing.T, p *harness.Client, node *harness.Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "the proxy to leave "+node.ID, func() error {
 		for range 20 {
@@ -414,12 +408,12 @@ func waitDrained(t *testing.T, p *Client, node *Process) {
 			}
 			resp.Body.Close()
 			if resp.Header.Get("Kiss-Node") == node.ID {
-				return errNotYet
+				return harness.ErrNotYet
 			}
 		}
 		return nil
 	})
-	if ok, why := node.Ready(requestContext(t)); ok || !node.Up() {
+	if ok, why := node.Ready(harness.RequestContext(t)); ok || !node.Up() {
 		t.Errorf("%s was to be drained: %s", node.ID, why)
 	}
 }
@@ -427,7 +421,7 @@ func waitDrained(t *testing.T, p *Client, node *Process) {
 // testProxiedWrites writes while first a follower and then the leader stop and restart. Every response must
 // reflect what the write did. The writes use if_revision, so a write that is executed twice shows as a
 // conflict. If the proxy does not retry writes, the client does, with the same idempotency key.
-func testProxiedWrites(t *testing.T, c *Processes, p *Client, repeats bool, end func(*Process)) {
+func testProxiedWrites(t *testing.T, c *harness.Processes, p *harness.Client, repeats bool, end func(*harness.Process)) {
 	ctx, stop := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
 	defer writers.Wait()
@@ -453,7 +447,7 @@ func testProxiedWrites(t *testing.T, c *Processes, p *Client, repeats bool, end 
 			from := written[i].Load()
 			clienttest.WaitFor(t, "writes to go on", func() error {
 				if written[i].Load() < from+3 && ctx.Err() == nil {
-					return errNotYet
+					return harness.ErrNotYet
 				}
 				return nil
 			})
@@ -470,10 +464,10 @@ func testProxiedWrites(t *testing.T, c *Processes, p *Client, repeats bool, end 
 }
 
 // putIfRevision writes key on condition that it has the given revision, and returns the new revision.
-func putIfRevision(p *Client, key string, revision uint64, repeats bool) (uint64, error) {
+func putIfRevision(p *harness.Client, key string, revision uint64, repeats bool) (uint64, error) {
 	name := rand.Text()
 	for {
-		req, err := http.NewRequest(http.MethodPut, fmt.Sprintf("%s%s?if_revision=%d", p.URL, statePath(key), revision), strings.NewReader(`{"value":1}`))
+		req, err := http.NewRequest(http.MethodPut, fmt.Sprintf("%s%s?if_revision=%d", p.URL, harness.StatePath(key), revision), strings.NewReader(`{"value":1}`))
 		if err != nil {
 			return 0, err
 		}
@@ -485,7 +479,7 @@ func putIfRevision(p *Client, key string, revision uint64, repeats bool) (uint64
 		if err != nil {
 			return 0, err
 		}
-		var item Item
+		var item harness.Item
 		err = json.NewDecoder(resp.Body).Decode(&item)
 		resp.Body.Close()
 		if !repeats && resp.StatusCode == http.StatusBadGateway {

@@ -10,14 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
 // testCallerLeaves checks that a node learns when a caller gives up, because its admission depends on that.
-func testCallerLeaves(t *testing.T, c *Processes, proxy string) {
+func testCallerLeaves(t *testing.T, c *harness.Processes, proxy string) {
 	const path = "/v1/sql/query"
 	arrived := make(chan context.Context, 8)
-	p := startProxy(t, proxy, c.fronts(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+	p := startProxy(t, proxy, fronts(t, c, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path != path {
 			node.ServeHTTP(w, r)
 			return
@@ -26,11 +27,11 @@ func testCallerLeaves(t *testing.T, c *Processes, proxy string) {
 		arrived <- r.Context()
 		<-r.Context().Done()
 	}))
-	http1 := &Client{URL: p.URL, HTTP: &http.Client{Transport: &http.Transport{
+	http1 := &harness.Client{URL: p.URL, HTTP: &http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}}
-	for protocol, caller := range map[string]*Client{"HTTP/1.1": http1, "HTTP/2": p} {
-		ctx, leave := context.WithCancel(requestContext(t))
+	for protocol, caller := range map[string]*harness.Client{"HTTP/1.1": http1, "HTTP/2": p} {
+		ctx, leave := context.WithCancel(harness.RequestContext(t))
 		defer leave()
 		go caller.Do(ctx, http.MethodPost, path, map[string]string{"sql": "SELECT 1"}, nil)
 		var atNode context.Context
@@ -49,10 +50,10 @@ func testCallerLeaves(t *testing.T, c *Processes, proxy string) {
 }
 
 // testBodyLimit checks that a proxy that stores bodies accepts MAX_BODY_BYTES, and refuses more as a node would.
-func testBodyLimit(t *testing.T, c *Processes, proxy string) {
+func testBodyLimit(t *testing.T, c *harness.Processes, proxy string) {
 	const path, value, limit = "/v1/state/padded", `{"value":1}`, 16 << 20
 	var forwarded atomic.Int64
-	p := startProxy(t, proxy, c.fronts(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+	p := startProxy(t, proxy, fronts(t, c, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path == path {
 			forwarded.Add(1)
 		}
@@ -60,7 +61,7 @@ func testBodyLimit(t *testing.T, c *Processes, proxy string) {
 	}))
 	for size, want := range map[int]string{limit: `"key":"padded"`, limit + 1: `"error":"payload_too_large"`} {
 		body := strings.NewReader(value + strings.Repeat(" ", size-len(value)))
-		req, _ := http.NewRequestWithContext(requestContext(t), http.MethodPut, p.URL+path, body)
+		req, _ := http.NewRequestWithContext(harness.RequestContext(t), http.MethodPut, p.URL+path, body)
 		req.Header.Set("Content-Type", "application/json")
 		resp, err := p.HTTP.Do(req)
 		if err != nil {
@@ -78,7 +79,7 @@ func testBodyLimit(t *testing.T, c *Processes, proxy string) {
 }
 
 // testProxiedBackups checks that full and incremental backups arrive whole, and bypass the memory of Varnish.
-func testProxiedBackups(t *testing.T, p *Client) {
+func testProxiedBackups(t *testing.T, p *harness.Client) {
 	for _, c := range []struct {
 		method, path, body string
 		read               func(io.Reader) (*archive.Backup, error)
@@ -86,7 +87,7 @@ func testProxiedBackups(t *testing.T, p *Client) {
 		{http.MethodGet, "/v1/backup", "", archive.Read},
 		{http.MethodPost, "/kiss/v1/backup?strict=1", "{}", archive.ReadChanges},
 	} {
-		req, _ := http.NewRequestWithContext(requestContext(t), c.method, p.URL+c.path, strings.NewReader(c.body))
+		req, _ := http.NewRequestWithContext(harness.RequestContext(t), c.method, p.URL+c.path, strings.NewReader(c.body))
 		req.Header.Set("Content-Type", "application/json")
 		resp, err := p.HTTP.Do(req)
 		if err != nil {

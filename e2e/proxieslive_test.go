@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // testProxiedLiveQuery follows a live query through the proxy. Results must pass at once, and must go on after each
 // node has been killed.
-func testProxiedLiveQuery(t *testing.T, c *Processes, p *Client) {
+func testProxiedLiveQuery(t *testing.T, c *harness.Processes, p *harness.Client) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	db, err := client.Open(client.Config{Endpoints: c.urls(), HTTP: p.HTTP})
+	db, err := client.Open(client.Config{Endpoints: c.URLs(), HTTP: p.HTTP})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,12 +55,12 @@ func testProxiedLiveQuery(t *testing.T, c *Processes, p *Client) {
 	if soonest > 150*time.Millisecond {
 		t.Errorf("results are held back for %s", soonest)
 	}
-	for _, node := range c.nodes {
+	for _, node := range c.Nodes() {
 		node.Kill()
 		insert()
 		node.Start()
 		c.WaitReady()
 	}
 	stop() // HAProxy avoids the node that has an open connection.
-	waitUsesNodes(t, p, c.nodes...)
+	waitUsesNodes(t, p, c.Nodes()...)
 }

@@ -16,14 +16,15 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/wan"
 )
 
 // fronts starts a server in front of each node, and returns their URLs. The servers pass each request to
 // serve, together with a handler that forwards it to the node.
-func (c *Processes) fronts(t *testing.T, serve func(w http.ResponseWriter, r *http.Request, node http.Handler)) (urls []string) {
+func fronts(t *testing.T, c *harness.Processes, serve func(w http.ResponseWriter, r *http.Request, node http.Handler)) (urls []string) {
 	t.Helper()
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		to, err := url.Parse(p.URL)
 		if err != nil {
 			t.Fatal(err)
@@ -37,7 +38,7 @@ func (c *Processes) fronts(t *testing.T, serve func(w http.ResponseWriter, r *ht
 }
 
 // waitUsesNodes waits until the proxy sends requests to each of the nodes, and no longer to a node that is down.
-func waitUsesNodes(t *testing.T, p *Client, nodes ...*Process) {
+func waitUsesNodes(t *testing.T, p *harness.Client, nodes ...*harness.Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "the proxy to use the nodes", func() error {
 		asked := map[string]bool{}
@@ -49,7 +50,7 @@ func waitUsesNodes(t *testing.T, p *Client, nodes ...*Process) {
 			resp.Body.Close()
 			asked[resp.Header.Get("Kiss-Node")] = true
 		}
-		if asked[""] || slices.ContainsFunc(nodes, func(node *Process) bool { return !asked[node.ID] }) {
+		if asked[""] || slices.ContainsFunc(nodes, func(node *harness.Process) bool { return !asked[node.ID] }) {
 			return fmt.Errorf("it uses %v", asked)
 		}
 		return nil
@@ -58,11 +59,11 @@ func waitUsesNodes(t *testing.T, p *Client, nodes ...*Process) {
 
 // testOverloadPasses lets one node refuse a key with 503 overloaded. Each refusal must reach the client, and
 // the proxy must keep sending requests to that node.
-func testOverloadPasses(t *testing.T, c *Processes, proxy string) {
+func testOverloadPasses(t *testing.T, c *harness.Processes, proxy string) {
 	const message = "database is locked"
 	var refusals atomic.Int64
 	var busy atomic.Value // the address of the node that refuses
-	p := startProxy(t, proxy, c.fronts(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+	p := startProxy(t, proxy, fronts(t, c, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path == "/v1/state/busy" {
 			address := r.Context().Value(http.LocalAddrContextKey).(fmt.Stringer).String()
 			busy.CompareAndSwap(nil, address)
@@ -76,18 +77,18 @@ func testOverloadPasses(t *testing.T, c *Processes, proxy string) {
 		}
 		node.ServeHTTP(w, r)
 	}))
-	waitUsesNodes(t, p, c.nodes...)
-	ctx := requestContext(t)
+	waitUsesNodes(t, p, c.Nodes()...)
+	ctx := harness.RequestContext(t)
 	if _, _, err := c.Leader().Set(ctx, "busy", "v"); err != nil {
 		t.Fatal(err)
 	}
-	for method, body := range map[string]any{http.MethodGet: nil, http.MethodPut: Put{Value: []byte("1")}} {
+	for method, body := range map[string]any{http.MethodGet: nil, http.MethodPut: harness.Put{Value: []byte("1")}} {
 		// If the proxy avoided the node even for a second after a refusal, this would exceed the deadline of ctx.
 		for want := refusals.Load() + 100; refusals.Load() < want; {
 			before := refusals.Load()
 			_, err := p.Do(ctx, method, "/v1/state/busy?consistency=linearizable", body, nil)
 			refused := refusals.Load() - before
-			failure, _ := errors.AsType[*Failure](err)
+			failure, _ := errors.AsType[*harness.Failure](err)
 			passed := failure != nil && failure.Status == http.StatusServiceUnavailable && failure.Message == message
 			if (refused != 0 || err != nil) && (refused != 1 || !passed) {
 				t.Fatalf("%s was refused %d times, and the client got: %v", method, refused, err)
@@ -102,48 +103,48 @@ func TestProxiesWithoutMajority(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")
 	}
-	c := newProcesses(t, 3)
-	network := c.separate(wan.Shape{})
-	c.start()
-	t.Cleanup(c.end) // The nodes cannot be compared.
-	_, offset, err := c.Leader().Set(requestContext(t), "k", "v")
+	c := harness.NewProcesses(t, 3)
+	network := c.Separate(wan.Shape{})
+	c.Start()
+	t.Cleanup(c.KillAll) // The nodes cannot be compared.
+	_, offset, err := c.Leader().Set(harness.RequestContext(t), "k", "v")
 	if err != nil {
 		t.Fatal(err)
 	}
-	proxies := map[string]*Client{}
+	proxies := map[string]*harness.Client{}
 	for _, kind := range proxyKinds {
-		proxies[kind.name] = startProxy(t, kind.name, c.urls())
+		proxies[kind.name] = startProxy(t, kind.name, c.URLs())
 	}
-	for _, p := range c.nodes {
-		if _, _, err := p.Get(requestContext(t), "k", atLeast(offset)); err != nil {
+	for _, p := range c.Nodes() {
+		if _, _, err := p.Get(harness.RequestContext(t), "k", harness.AtLeast(offset)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	readAll := func() {
 		t.Helper()
 		for name, p := range proxies {
-			if err := readAndView(requestContext(t), p); err != nil {
+			if err := readAndView(harness.RequestContext(t), p); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		network.Cut(p.ID)
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		clienttest.WaitFor(t, p.ID+" to be stale", func() error {
 			readAll()
-			return p.checkStale(requestContext(t))
+			return checkStale(harness.RequestContext(t), p)
 		})
 	}
 	for range 10 {
 		readAll()
 	}
 
-	c.nodes[0].Kill()
-	c.nodes[1].Kill()
+	c.Nodes()[0].Kill()
+	c.Nodes()[1].Kill()
 	for _, p := range proxies {
-		waitUsesNodes(t, p, c.nodes[2])
+		waitUsesNodes(t, p, c.Nodes()[2])
 	}
 	for range 10 {
 		readAll()
@@ -151,7 +152,7 @@ func TestProxiesWithoutMajority(t *testing.T) {
 }
 
 // readAndView checks that a get and a live view return the key k.
-func readAndView(ctx context.Context, p *Client) error {
+func readAndView(ctx context.Context, p *harness.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if _, _, err := p.Get(ctx, "k", ""); err != nil {
@@ -175,9 +176,9 @@ func readAndView(ctx context.Context, p *Client) error {
 }
 
 // checkStale returns an error unless the node reports that it is stale.
-func (p *Process) checkStale(ctx context.Context) error {
+func checkStale(ctx context.Context, p *harness.Process) error {
 	var header http.Header
-	probe := &Client{URL: p.URL, HTTP: p.HTTP, Received: &header}
+	probe := &harness.Client{URL: p.URL, HTTP: p.HTTP, Received: &header}
 	if _, err := probe.Do(ctx, http.MethodGet, "/v1/health", nil, nil); err != nil {
 		return err
 	}

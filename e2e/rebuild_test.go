@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -19,7 +20,7 @@ func TestReadReplicaIsRebuilt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
+	c := harness.Start(t, 3, harness.Options{Node: func(cfg *node.Config) {
 		cfg.NonVoter = cfg.ID == id
 		dir := filepath.Join(filepath.Dir(cfg.Dir), cfg.ID+".certs")
 		_, _, err := ca.Provide(dir, cfg.ID, nil, 24*time.Hour, false)
@@ -33,24 +34,24 @@ func TestReadReplicaIsRebuilt(t *testing.T) {
 		cfg.Credentials = func() node.Credentials { return node.Credentials{Certificate: certificate, Authorities: authorities} }
 	}})
 	n := c.Join(id)
-	waitReadyz(t, n.Client, true, "") // Earlier writes could reach the node in its snapshot instead of its log.
-	n.set("k", "a value that is easy to find")
+	harness.WaitReadyz(t, n.Client, true, "") // Earlier writes could reach the node in its snapshot instead of its log.
+	n.MustSet("k", "a value that is easy to find")
 	// Add another entry, because damage in the last entry would look like an unfinished write.
-	offset := n.set("l", "what follows")
+	offset := n.MustSet("l", "what follows")
 	n.Stop()
-	flipBit(t, n.glob("raft", "log", "*.wal")[0], "easy to find")
+	flipBit(t, glob(n, "raft", "log", "*.wal")[0], "easy to find")
 	n.Restart()
 	c.WaitApplied(offset)
-	c.wait("the end of the rebuild", func() error {
+	c.WaitFor("the end of the rebuild", func() error {
 		if _, err := os.Stat(filepath.Join(n.Config.Dir, "REBUILD")); err == nil {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	if aside, _ := filepath.Glob(filepath.Join(n.Config.Dir, "damaged-*")); len(aside) != 1 {
 		t.Errorf("set aside: %v", aside)
 	}
-	view, err := n.Cluster(c.ctx())
+	view, err := n.Cluster(c.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package e2e
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,49 +18,24 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
+	"github.com/kissvdb/kissvdb/e2e/harness/sets"
 	"github.com/kissvdb/kissvdb/e2e/wan"
-	"github.com/kissvdb/kissvdb/internal/ports"
 )
-
-var release = flag.String("release", "", "the commit of the last release, with which TestRelease compares; it needs the history, Python, Node and TypeScript")
 
 // apidiff reports the incompatible changes of a Go package.
 const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
 
-// tree holds the directories with the source code and the built programs of one version.
-type tree struct{ source, bin string }
-
-func buildTree(t *testing.T, source string) tree {
-	v := tree{source, t.TempDir()}
-	output(t, exec.Command("go", "-C", source, "build", "-o", v.bin, "./cmd/kissvdb", "./e2e/compose"))
-	return v
-}
-
-func (v tree) program() string { return filepath.Join(v.bin, "kissvdb") }
-
-// buildRelease builds the last release, or skips the test.
-func buildRelease(t *testing.T) tree { return buildCommit(t, *release) }
-
-// buildCommit builds an earlier commit. It skips the test without -release, because it needs the history.
-func buildCommit(t *testing.T, commit string) tree {
-	if *release == "" {
-		t.Skip("needs -release")
-	}
-	source := filepath.Join(buildDir(), commit) // With the same path, later tests find the build in Go's cache.
-	const extract = `mkdir -p "$1" && git -C .. archive "$0" | tar -x -C "$1"`
-	output(t, exec.Command("bash", "-o", "pipefail", "-c", extract, commit, source))
-	return buildTree(t, source)
-}
-
 // TestRelease checks that programs and clusters of the last release work with this version.
 func TestRelease(t *testing.T) {
-	before, now := buildRelease(t), buildTree(t, "..")
+	before, now := release.BuildLast(t), release.Build(t, harness.Root())
 
-	for name, list := range map[string]func(tree, *testing.T) []string{
-		"commands": tree.commands, "routes": tree.routes, "Python": tree.python, "JavaScript": tree.javaScript,
+	for name, list := range map[string]func(*testing.T, release.Tree) []string{
+		"commands": listCommands, "routes": listRoutes, "Python": listPython, "JavaScript": listJavaScript,
 	} {
 		t.Run(name, func(t *testing.T) {
-			promised, offered := list(before, t), list(now, t)
+			promised, offered := list(t, before), list(t, now)
 			if len(promised) < 100 {
 				t.Fatalf("too little was found: %q", promised)
 			}
@@ -75,8 +49,8 @@ func TestRelease(t *testing.T) {
 	t.Run("Go", func(t *testing.T) {
 		for _, pkg := range []string{"./api/client", "./api/client/clienttest", "./api/client/sqldriver"} {
 			exported := filepath.Join(t.TempDir(), "exported")
-			output(t, exec.Command("go", "-C", before.source, "run", apidiff, "-w", exported, pkg))
-			if changes := output(t, exec.Command("go", "-C", now.source, "run", apidiff, "-incompatible", exported, pkg)); changes != "" {
+			harness.Output(t, exec.Command("go", "-C", before.Source, "run", apidiff, "-w", exported, pkg))
+			if changes := harness.Output(t, exec.Command("go", "-C", now.Source, "run", apidiff, "-incompatible", exported, pkg)); changes != "" {
 				t.Errorf("%s:\n%s", pkg, changes)
 			}
 		}
@@ -92,7 +66,7 @@ func TestRelease(t *testing.T) {
 
 // runClientTests runs the tests of one version's clients and drivers against the nodes of another version.
 // These tests start nodes in-process, so it merges the two source trees. The examples in docs belong to the clients.
-func runClientTests(t *testing.T, clients, nodes tree) {
+func runClientTests(t *testing.T, clients, nodes release.Tree) {
 	const join = `cp -r "$1"/{go.mod,go.sum,api,e2e,fsm,internal,node,replication} "$2"
 		rm -r "$2"/{api/client,e2e/clients,e2e/sqldriver}
 		cp -r "$0/api/client" "$2/api"
@@ -100,22 +74,22 @@ func runClientTests(t *testing.T, clients, nodes tree) {
 		cp -r "$0"/e2e/{clients,sqldriver} "$2/e2e"
 		cp testdata/awaitleader_test.go "$2/e2e/clients"`
 	joined := t.TempDir()
-	output(t, exec.Command("bash", "-e", "-c", join, clients.source, nodes.source, joined))
-	output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./e2e/clients", "./e2e/sqldriver"))
+	harness.Output(t, exec.Command("bash", "-e", "-c", join, clients.Source, nodes.Source, joined))
+	harness.Output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./e2e/clients", "./e2e/sqldriver"))
 }
 
 // expectRows checks that a node of version v does not silently ignore the current client's ExpectRows, even
 // if it does not support that option.
-func expectRows(t *testing.T, v tree) {
-	cluster := newProcesses(t, 1, "--sqlite-enabled")
-	cluster.nodes[0].args[0] = v.program()
-	cluster.start()
-	c, err := client.Open(client.Config{Endpoints: []string{cluster.nodes[0].URL}})
+func expectRows(t *testing.T, v release.Tree) {
+	cluster := harness.NewProcesses(t, 1, "--sqlite-enabled")
+	cluster.Nodes()[0].SetProgram(v.Program())
+	cluster.Start()
+	c, err := client.Open(client.Config{Endpoints: []string{cluster.Nodes()[0].URL}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx := requestContext(t)
+	ctx := harness.RequestContext(t)
 	if _, err := c.Exec(ctx, "CREATE TABLE t(a)"); err != nil {
 		t.Fatal(err)
 	}
@@ -141,49 +115,50 @@ func expectRows(t *testing.T, v tree) {
 //
 // The parameters writer and writerFlags are the version and the flags of e2e/compose. roundTrip is the
 // simulated round-trip time between the nodes.
-func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writerFlags ...string) {
+func update(t *testing.T, from, to, writer release.Tree, roundTrip time.Duration, writerFlags ...string) {
 	backup := t.TempDir() + "/"
-	c := newProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)
 	if roundTrip > 0 {
-		c.separate(wan.Shape{RoundTrip: roundTrip})
+		c.Separate(wan.Shape{RoundTrip: roundTrip})
 	}
 	var urls []string
-	nodes := map[string]*Client{}
-	for _, p := range c.nodes {
-		p.args[0], urls, nodes[p.ID] = from.program(), append(urls, p.URL), p.Client
+	nodes := map[string]*harness.Client{}
+	for _, p := range c.Nodes() {
+		p.SetProgram(from.Program())
+		urls, nodes[p.ID] = append(urls, p.URL), p.Client
 	}
-	c.start()
+	c.Start()
 	var report bytes.Buffer
-	work := exec.CommandContext(t.Context(), filepath.Join(writer.bin, "compose"), slices.Concat(writerFlags, urls)...)
+	work := exec.CommandContext(t.Context(), filepath.Join(writer.Bin, "compose"), slices.Concat(writerFlags, urls)...)
 	work.Stdout, work.Stderr = &report, &report
 	if err := work.Start(); err != nil {
 		t.Fatal(err)
 	}
 	admin := func(args ...string) string {
-		cmd := exec.Command(to.program(), args...)
+		cmd := exec.Command(to.Program(), args...)
 		cmd.Env = []string{"KISSVDB_ENDPOINTS=" + strings.Join(urls, ",")}
-		return output(t, cmd)
+		return harness.Output(t, cmd)
 	}
-	writeUnder := func(leader *Process) {
+	writeUnder := func(leader *harness.Process) {
 		admin("cluster", "lead", leader.ID)
 		var first uint64
 		clienttest.WaitFor(t, "writes under "+leader.ID, func() error {
-			offset, err := leader.Do(requestContext(t), "GET", "/v1/state?limit=1", nil, nil)
+			offset, err := leader.Do(harness.RequestContext(t), "GET", "/v1/state?limit=1", nil, nil)
 			if first == 0 {
 				first = offset
 			}
 			if err == nil && offset < first+100 {
-				err = errNotYet
+				err = harness.ErrNotYet
 			}
 			return err
 		})
 		admin("verify")
 	}
-	writeUnder(c.nodes[0])
-	for i, p := range c.nodes {
-		c.replace(p, to)
+	writeUnder(c.Nodes()[0])
+	for i, p := range c.Nodes() {
+		c.Replace(p, to.Program())
 		writeUnder(p)
-		writeUnder(c.nodes[(i+1)%len(c.nodes)])
+		writeUnder(c.Nodes()[(i+1)%len(c.Nodes())])
 	}
 	_ = work.Process.Signal(syscall.SIGTERM)
 	if err := work.Wait(); err != nil {
@@ -191,73 +166,25 @@ func update(t *testing.T, from, to, writer tree, roundTrip time.Duration, writer
 	}
 	t.Log(&report)
 
-	compareNodes(t, nodes)
+	harness.CompareNodes(t, nodes)
 	// This also checks that no node has halted because its data diverged, since such a node is not ready.
 	c.WaitReady()
-	c.checkNeverRebuilt(t)
-	_, last, err := c.Leader().Set(requestContext(t), "last", "write")
+	c.CheckNeverRebuilt(t)
+	_, last, err := c.Leader().Set(harness.RequestContext(t), "last", "write")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Leader().stop()
+	c.Leader().Stop()
 	admin("restore", backup, "--to", fmt.Sprint(last), "--data-dir", t.TempDir())
 }
 
-// separate routes the traffic between the nodes over simulated links with the delay and bandwidth of shape.
-// It must be called before the nodes start.
-func (c *Processes) separate(shape wan.Shape) *wan.Network {
-	c.t.Helper()
-	bound := ports.Addresses(c.t, len(c.nodes))
-	network := wan.New(shape)
-	c.t.Cleanup(network.Close)
-	for i, p := range c.nodes {
-		p.args = append(p.args, "--cluster-bind", bound[i])
-		if err := network.Add(p.ID, p.peer, bound[i]); err != nil {
-			c.t.Fatal(err)
-		}
-	}
-	return network
-}
-
-// checkNeverRebuilt fails t if a node has replaced its data with a copy from another node, because that
-// would hide a divergence.
-func (c *Processes) checkNeverRebuilt(t *testing.T) {
-	t.Helper()
-	for _, p := range c.nodes {
-		if aside, err := filepath.Glob(filepath.Join(p.Dir, "damaged-*")); err != nil || len(aside) > 0 {
-			t.Errorf("%s has set its data aside: %q, %v", p.ID, aside, err)
-		}
-	}
-}
-
-// replace restarts p with the program of version v.
-func (c *Processes) replace(p *Process, v tree) {
-	c.t.Helper()
-	p.stop()
-	p.args[0] = v.program()
-	p.Start()
-	c.WaitReady()
-}
-
-// skipTo stops all nodes, and then starts them with the program of version v, which may be several releases ahead.
-func (c *Processes) skipTo(v tree) {
-	c.t.Helper()
-	for _, p := range c.nodes {
-		p.stop()
-	}
-	for _, p := range c.nodes {
-		p.args[0] = v.program()
-		p.Start()
-	}
-}
-
-// commands lists the commands, with the flags and variables that their help names.
-func (v tree) commands(t *testing.T) (facts []string) {
+// listCommands lists the commands, with the flags and variables that their help names.
+func listCommands(t *testing.T, v release.Tree) (facts []string) {
 	command := regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)?)  `)
 	option := regexp.MustCompile(`(?m)^ {2,6}(?:-\w, )?--[\w\[\]-]+|\$[A-Z_0-9]+`)
-	for _, match := range command.FindAllStringSubmatch(output(t, exec.Command(v.program(), "--help")), -1) {
+	for _, match := range command.FindAllStringSubmatch(harness.Output(t, exec.Command(v.Program(), "--help")), -1) {
 		facts = append(facts, match[1])
-		help := output(t, exec.Command(v.program(), append(strings.Fields(match[1]), "--help")...))
+		help := harness.Output(t, exec.Command(v.Program(), append(strings.Fields(match[1]), "--help")...))
 		for _, name := range strings.Fields(strings.Join(option.FindAllString(help, -1), " ")) {
 			facts = append(facts, match[1]+" "+name)
 		}
@@ -265,9 +192,9 @@ func (v tree) commands(t *testing.T) (facts []string) {
 	return facts
 }
 
-// routes lists the routes of openapi.yaml, with their parameters and the JSON fields of their bodies.
-func (v tree) routes(t *testing.T) (facts []string) {
-	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(v.source, "api/openapi.yaml"))
+// listRoutes lists the routes of openapi.yaml, with their parameters and the JSON fields of their bodies.
+func listRoutes(t *testing.T, v release.Tree) (facts []string) {
+	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(v.Source, "api/openapi.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,13 +242,26 @@ func members(name string, ref *openapi3.SchemaRef, depth int) []string {
 	return facts
 }
 
-func (v tree) python(t *testing.T) []string {
-	return strings.Split(output(t, exec.Command("python3", "testdata/names.py", filepath.Join(v.source, "api/client/python"))), "\n")
+func listPython(t *testing.T, v release.Tree) []string {
+	return strings.Split(harness.Output(t, exec.Command("python3", "testdata/names.py", filepath.Join(v.Source, "api/client/python"))), "\n")
 }
 
-func (v tree) javaScript(t *testing.T) []string {
-	cmd := exec.Command("node", "testdata/names.cjs", filepath.Join(v.source, "api/client/js/kissvdb.d.ts"))
+func listJavaScript(t *testing.T, v release.Tree) []string {
+	cmd := exec.Command("node", "testdata/names.cjs", filepath.Join(v.Source, "api/client/js/kissvdb.d.ts"))
 	// Debian installs TypeScript in this directory.
 	cmd.Env = append(os.Environ(), "NODE_PATH=/usr/share/nodejs")
-	return strings.Split(output(t, cmd), "\n")
+	return strings.Split(harness.Output(t, cmd), "\n")
+}
+
+// callUnderLeaderOf runs calls in a cluster whose other nodes, including the leader, have version v.
+func callUnderLeaderOf(t *testing.T, v, now release.Tree) {
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled", "--api-key", harness.APIKey)
+	for _, p := range c.Nodes() {
+		p.SetProgram(v.Program())
+		p.Key = harness.APIKey
+	}
+	c.Start()
+	upgraded := c.Followers()[0]
+	c.Replace(upgraded, now.Program())
+	sets.CallBehindMigrations(t, upgraded)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -24,7 +25,7 @@ type draftedTx struct {
 
 // beginDrafted begins a transaction on p, and runs a statement that p answers before writing it to the log
 // (a draft).
-func (c *mixedCluster) beginDrafted(t *testing.T, p *Process) *draftedTx {
+func (c *mixedCluster) beginDrafted(t *testing.T, p *harness.Process) *draftedTx {
 	t.Helper()
 	header := c.exchangeWith(t, p, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`}).header
 	tx := &draftedTx{cluster: c, id: c.transaction, step: header.Get("Kiss-Step")}
@@ -35,7 +36,7 @@ func (c *mixedCluster) beginDrafted(t *testing.T, p *Process) *draftedTx {
 // draft inserts rows until p answers an insert before writing it to the log, that is, as a draft. Several
 // attempts can be needed, because a node does that only shortly after an earlier request of the transaction
 // was written to the log.
-func (tx *draftedTx) draft(t *testing.T, p *Process) {
+func (tx *draftedTx) draft(t *testing.T, p *harness.Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "a draft on "+p.ID, func() error {
 		r := tx.cluster.exchangeWith(t, p, exchange{request: "POST /v1/sql/exec " + tx.insert(), step: tx.step, draft: true})
@@ -43,7 +44,7 @@ func (tx *draftedTx) draft(t *testing.T, p *Process) {
 		tx.values = append(tx.values, row["value"].(string))
 		tx.step = r.header.Get("Kiss-Step")
 		if r.header.Get("Kiss-Drafts") == "" {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})
@@ -51,7 +52,7 @@ func (tx *draftedTx) draft(t *testing.T, p *Process) {
 
 // moveTo continues the transaction on p. The last statement was a draft, which only the previous node has,
 // so moveTo first sends it to p again to have it written to the log. It then runs a new draft on p.
-func (tx *draftedTx) moveTo(t *testing.T, p *Process) {
+func (tx *draftedTx) moveTo(t *testing.T, p *harness.Process) {
 	t.Helper()
 	tx.cluster.exchangeWith(t, p, exchange{request: "POST /v1/sql/redo " + tx.insert(), step: tx.step})
 	tx.draft(t, p)
@@ -59,11 +60,11 @@ func (tx *draftedTx) moveTo(t *testing.T, p *Process) {
 
 // commit commits the transaction on p, which must be the node that ran its last statement. It checks that
 // every node then stores the values that the statements have returned.
-func (tx *draftedTx) commit(t *testing.T, p *Process) {
+func (tx *draftedTx) commit(t *testing.T, p *harness.Process) {
 	t.Helper()
 	tx.cluster.exchangeWith(t, p, exchange{request: fmt.Sprintf(`POST /v1/sql/commit {"transaction":%q}`, tx.id), step: tx.step})
 	const query = "SELECT group_concat(value) AS stored FROM drafted WHERE tx = ?"
-	for _, reader := range tx.cluster.nodes {
+	for _, reader := range tx.cluster.Nodes() {
 		tx.cluster.exchangeWith(t, reader, exchange{
 			request: fmt.Sprintf(`POST /v1/sql/query {"sql":%q,"params":[%q]}`, query, tx.id),
 			answer:  fmt.Sprintf(`{"rows":[{"stored":%q}]}`, strings.Join(tx.values, ",")),

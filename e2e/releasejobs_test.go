@@ -14,6 +14,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 )
 
 // stalePlansRelease is version 0.5.0, in which a write can run with the query plan of earlier parameters. The
@@ -32,7 +34,7 @@ const (
 
 // jobQueue is a cluster with a continuous backup, from which workers take jobs.
 type jobQueue struct {
-	*Processes
+	*harness.Processes
 	db     *client.Client
 	backup string
 
@@ -40,20 +42,20 @@ type jobQueue struct {
 	taken map[string]bool
 }
 
-func startJobQueue(t *testing.T, nodes int, v tree) *jobQueue {
+func startJobQueue(t *testing.T, nodes int, v release.Tree) *jobQueue {
 	q := &jobQueue{backup: t.TempDir() + "/", taken: map[string]bool{}}
-	q.Processes = newProcesses(t, nodes, "--sqlite-enabled", "--backup-to", q.backup)
-	for _, p := range q.nodes {
-		p.args[0] = v.program()
+	q.Processes = harness.NewProcesses(t, nodes, "--sqlite-enabled", "--backup-to", q.backup)
+	for _, p := range q.Nodes() {
+		p.SetProgram(v.Program())
 	}
-	q.start()
-	awaitFullBackup(t, q.backup)
+	q.Start()
+	harness.WaitFullBackup(t, q.backup)
 	var err error
 	if q.db, err = client.Open(client.Config{Endpoints: []string{q.Leader().URL}}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(q.db.Close)
-	if _, err := q.db.Script(requestContext(t), createJobs, nil); err != nil {
+	if _, err := q.db.Script(harness.RequestContext(t), createJobs, nil); err != nil {
 		t.Fatal(err)
 	}
 	return q
@@ -61,10 +63,10 @@ func startJobQueue(t *testing.T, nodes int, v tree) *jobQueue {
 
 // work lets six workers take jobs through all nodes, and checks that no job is handed out twice.
 func (q *jobQueue) work() {
-	q.t.Helper()
-	workers, ctx := errgroup.WithContext(requestContext(q.t))
+	q.T().Helper()
+	workers, ctx := errgroup.WithContext(harness.RequestContext(q.T()))
 	for i := range 6 {
-		node := q.db.At(q.nodes[i%len(q.nodes)].URL)
+		node := q.db.At(q.Nodes()[i%len(q.Nodes())].URL)
 		workers.Go(func() (err error) {
 			for n := 0; n < 100 && err == nil; n++ {
 				err = q.take(ctx, node)
@@ -73,7 +75,7 @@ func (q *jobQueue) work() {
 		})
 	}
 	if err := workers.Wait(); err != nil {
-		q.t.Fatal(err)
+		q.T().Fatal(err)
 	}
 }
 
@@ -96,11 +98,11 @@ func (q *jobQueue) take(ctx context.Context, node *client.Client) error {
 // expectRestore restores the continuous backup, checks the number of taken jobs, and returns the command's output.
 func (q *jobQueue) expectRestore(t *testing.T, flags ...string) string {
 	t.Helper()
-	restored := newProcesses(t, 1, "--sqlite-enabled")
-	p := restored.nodes[0]
-	out := output(t, exec.Command(p.args[0], append([]string{"restore", q.backup, "--data-dir", p.Dir}, flags...)...))
-	restored.start()
-	got := p.query(t, "SELECT count(*) n FROM jobs WHERE status='taken'", 0)
+	restored := harness.NewProcesses(t, 1, "--sqlite-enabled")
+	p := restored.Nodes()[0]
+	out := harness.Output(t, exec.Command(p.Program(), append([]string{"restore", q.backup, "--data-dir", p.Dir}, flags...)...))
+	restored.Start()
+	got := p.Query(t, "SELECT count(*) n FROM jobs WHERE status='taken'", 0)
 	if want := fmt.Sprintf(`[{"n":%d}]`, len(q.taken)); got != want {
 		t.Errorf("the restored backup has %s taken jobs, want %s", got, want)
 	}
@@ -110,15 +112,15 @@ func (q *jobQueue) expectRestore(t *testing.T, flags ...string) string {
 // TestReleaseJobQueue upgrades a single node whose log cannot be replayed. Afterwards, its continuous backup must
 // restore exactly.
 func TestReleaseJobQueue(t *testing.T) {
-	before, now := buildCommit(t, stalePlansRelease), tree{bin: buildDir()}
+	before, now := release.BuildCommit(t, stalePlansRelease), release.Current(t)
 	q := startJobQueue(t, 1, before)
-	p := q.nodes[0]
+	p := q.Nodes()[0]
 	replay := func() ([]byte, error) {
-		return exec.Command(now.program(), "backup", "verify", q.backup, "--replay").CombinedOutput()
+		return exec.Command(now.Program(), "backup", "verify", q.backup, "--replay").CombinedOutput()
 	}
 	q.work()
 	q.forgetPlan(p)
-	p.stop()
+	p.Stop()
 	if out, err := replay(); err == nil || !strings.Contains(string(out), "--accept-differences") {
 		t.Fatalf("the replay of the spoiled backup: %v: %s", err, out)
 	}
@@ -126,42 +128,42 @@ func TestReleaseJobQueue(t *testing.T) {
 		t.Errorf("the restore prints: %s", out)
 	}
 
-	p.args[0] = now.program()
+	p.SetProgram(now.Program())
 	p.Start()
 	clienttest.WaitFor(t, "the full backup that follows the upgrade", func() error {
 		_, err := replay()
 		return err
 	})
 	q.work()
-	q.verify(q.backup)
+	q.Verify(q.backup)
 	q.expectRestore(t)
 }
 
 // TestReleaseHalted follows the upgrade notes with a cluster in which one member has halted.
 func TestReleaseHalted(t *testing.T) {
-	before, now := buildCommit(t, stalePlansRelease), tree{bin: buildDir()}
+	before, now := release.BuildCommit(t, stalePlansRelease), release.Current(t)
 	q := startJobQueue(t, 3, before)
 	leader, followers := q.Roles()
 	halted := followers[0]
-	halted.query(t, "SELECT 1", q.db.Offset())
-	halted.stop()
-	tamper(t, filepath.Join(halted.Dir, "sqlite", "rustkiss.db"), "UPDATE jobs SET due = -1 WHERE id = 1")
+	halted.Query(t, "SELECT 1", q.db.Offset())
+	halted.Stop()
+	harness.Tamper(t, filepath.Join(halted.Dir, "sqlite", "rustkiss.db"), "UPDATE jobs SET due = -1 WHERE id = 1")
 	halted.Start()
-	if _, err := q.db.Exec(requestContext(t), "UPDATE jobs SET due = due + 1 WHERE id = 1"); err != nil {
+	if _, err := q.db.Exec(harness.RequestContext(t), "UPDATE jobs SET due = due + 1 WHERE id = 1"); err != nil {
 		t.Fatal(err)
 	}
-	waitReadyz(t, halted.Client, false, "has halted")
+	harness.WaitReadyz(t, halted.Client, false, "has halted")
 
-	for _, p := range q.nodes {
-		p.command("backup", filepath.Join(t.TempDir(), "backup"), "--endpoints", p.URL)
+	for _, p := range q.Nodes() {
+		p.Run("backup", filepath.Join(t.TempDir(), "backup"), "--endpoints", p.URL)
 	}
-	q.skipTo(now)
-	waitReadyz(t, leader.Client, true, "")
-	waitReadyz(t, followers[1].Client, true, "")
-	waitReadyz(t, halted.Client, false, "has halted")
-	leader.command("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
-	waitReadyz(t, halted.Client, true, "")
+	q.SkipTo(now.Program())
+	harness.WaitReadyz(t, leader.Client, true, "")
+	harness.WaitReadyz(t, followers[1].Client, true, "")
+	harness.WaitReadyz(t, halted.Client, false, "has halted")
+	leader.Run("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
+	harness.WaitReadyz(t, halted.Client, true, "")
 	q.work()
-	q.verify(q.backup)
+	q.Verify(q.backup)
 	q.expectRestore(t)
 }

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
@@ -44,29 +46,30 @@ func continues(first, next string) bool {
 // TestReleaseRandomness upgrades, kills and restores a cluster, while clients store random values and a transaction is
 // open. All nodes must keep the values that the clients have seen, and the upgrade must make them unpredictable.
 func TestReleaseRandomness(t *testing.T) {
-	before, now := buildRelease(t), tree{bin: buildDir()}
-	c := &mixedCluster{Processes: newProcesses(t, 3, "--sqlite-enabled")}
-	for _, p := range c.nodes {
-		p.args[0], p.Key = before.program(), mixedKey
-		p.environ = append(p.environ, "RUSTKISS_API_KEY="+mixedKey, "REQUEST_TIMEOUT_SECS=60")
+	before, now := release.BuildLast(t), release.Current(t)
+	c := &mixedCluster{Processes: harness.NewProcesses(t, 3, "--sqlite-enabled")}
+	for _, p := range c.Nodes() {
+		p.SetProgram(before.Program())
+		p.Key = mixedKey
+		p.AddEnv("RUSTKISS_API_KEY="+mixedKey, "REQUEST_TIMEOUT_SECS=60")
 	}
-	c.start()
+	c.Start()
 	for _, sql := range []string{createDrafted, createLinks} {
 		c.exchange(t, exchange{request: fmt.Sprintf(`POST /v1/sql/exec {"sql":%q}`, sql)})
 	}
-	w := startLinkWriters(t, c.nodes, map[int]linkRow{})
-	first, second, last := c.nodes[0], c.nodes[1], c.nodes[2]
+	w := startLinkWriters(t, c.Nodes(), map[int]linkRow{})
+	first, second, last := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
 	// The first node is rolled back once, and leads while the last node is still old.
 	for _, step := range []struct {
-		p *Process
-		v tree
+		p *harness.Process
+		v release.Tree
 	}{{first, now}, {first, before}, {first, now}, {second, now}} {
-		c.duringTransaction(t, last, step.p, func() { c.replace(step.p, step.v) })
+		c.duringTransaction(t, last, step.p, func() { c.Replace(step.p, step.v.Program()) })
 		c.command(t, step.v, first, "cluster", "lead", first.ID)
 		w.expect(t, true)
 	}
 	c.duringTransaction(t, first, last, func() {
-		c.replace(last, now)
+		c.Replace(last, now.Program())
 		c.awaitFormat(t, last, before)
 	})
 	w.expect(t, false)
@@ -80,20 +83,20 @@ func TestReleaseRandomness(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "backup")
 	c.duringTransaction(t, first, second, func() { c.command(t, now, last, "backup", file) })
-	c.checkNeverRebuilt(t)
-	for _, p := range c.nodes {
+	c.CheckNeverRebuilt(t)
+	for _, p := range c.Nodes() {
 		p.Kill()
 	}
 	restored := restoreProcesses(t, file)
 	expectLinks(t, restored, want)
-	w = startLinkWriters(t, restored.nodes, want)
+	w = startLinkWriters(t, restored.Nodes(), want)
 	w.expect(t, false)
 	expectLinks(t, restored, w.stop())
 }
 
 // duringTransaction calls f while a transaction has a draft on one node. It then commits the transaction on another
 // node, and checks its random values on all nodes.
-func (c *mixedCluster) duringTransaction(t *testing.T, from, to *Process, f func()) {
+func (c *mixedCluster) duringTransaction(t *testing.T, from, to *harness.Process, f func()) {
 	t.Helper()
 	tx := c.beginDrafted(t, from)
 	f()
@@ -103,10 +106,10 @@ func (c *mixedCluster) duringTransaction(t *testing.T, from, to *Process, f func
 
 // killAndStart kills all nodes, and then starts them again.
 func (c *mixedCluster) killAndStart() {
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		p.Kill()
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		p.Start()
 	}
 	c.WaitReady()
@@ -123,7 +126,7 @@ type linkWriters struct {
 }
 
 // startLinkWriters starts a writer for each node. stored holds the rows that the table already has.
-func startLinkWriters(t *testing.T, nodes []*Process, stored map[int]linkRow) *linkWriters {
+func startLinkWriters(t *testing.T, nodes []*harness.Process, stored map[int]linkRow) *linkWriters {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &linkWriters{cancel: cancel, sent: len(stored), answered: stored}
 	t.Cleanup(func() { w.stop() })
@@ -147,7 +150,7 @@ func (w *linkWriters) next() int {
 
 // insert sends the request with number n to one node after another, until it succeeds or the test ends. Every third
 // request is slow.
-func (w *linkWriters) insert(t *testing.T, nodes []*Process, n int) {
+func (w *linkWriters) insert(t *testing.T, nodes []*harness.Process, n int) {
 	const retryPause = 10 * time.Millisecond
 	const sql = "INSERT INTO links (name) SELECT ? FROM (SELECT sum(value) FROM generate_series(1, ?)) RETURNING *"
 	body := map[string]any{"sql": sql, "params": []any{fmt.Sprint(n), []int{1, 1, 60_000}[n%3]}}
@@ -193,14 +196,14 @@ func (w *linkWriters) stop() map[int]linkRow {
 }
 
 // expectLinks checks that every node has exactly the given rows.
-func expectLinks(t *testing.T, c *Processes, rows map[int]linkRow) {
+func expectLinks(t *testing.T, c *harness.Processes, rows map[int]linkRow) {
 	t.Helper()
 	var want []linkRow
 	for _, n := range slices.Sorted(maps.Keys(rows)) {
 		want = append(want, rows[n])
 	}
 	query := map[string]string{"sql": "SELECT * FROM links ORDER BY name + 0"}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		var out struct{ Rows []linkRow }
 		clienttest.WaitFor(t, "the links of "+p.ID, func() error {
 			_, err := p.Do(t.Context(), http.MethodPost, "/v1/sql/query?consistency=linearizable", query, &out)
@@ -213,7 +216,7 @@ func expectLinks(t *testing.T, c *Processes, rows map[int]linkRow) {
 }
 
 // sqlRoutes returns the ways to send a write to p, by name. Each returns the body of the response.
-func sqlRoutes(t *testing.T, p *Process) map[string]func(sql string) []byte {
+func sqlRoutes(t *testing.T, p *harness.Process) map[string]func(sql string) []byte {
 	post := func(path, body string) (out json.RawMessage) {
 		sender := *p.Client
 		if strings.HasPrefix(path, "/v1/") { // libSQL has no idempotency keys.
@@ -243,7 +246,7 @@ func sqlRoutes(t *testing.T, p *Process) map[string]func(sql string) []byte {
 }
 
 // checkRoutes lets each route return 100,000 random ids of the size of a UUID. The ids must be distinct and unpredictable.
-func checkRoutes(t *testing.T, p *Process) {
+func checkRoutes(t *testing.T, p *harness.Process) {
 	const count = 100_000
 	insert := fmt.Sprintf("INSERT INTO ids SELECT 0 FROM generate_series(1, %d) RETURNING hex(randomblob(16)) || '-end' AS id", count)
 	id := regexp.MustCompile(`"(\w{16})(\w{16})-end"`)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 )
 
 // In stalePlansRelease, copyTasks misses the task that is done if it has the plan for open tasks.
@@ -20,8 +22,8 @@ const (
 
 // TestReleaseRecovery recovers clusters and backups that the stale plans of version 0.5.0 have spoiled.
 func TestReleaseRecovery(t *testing.T) {
-	before, now := buildCommit(t, stalePlansRelease), tree{bin: buildDir()}
-	for name, test := range map[string]func(t *testing.T, before, now tree){
+	before, now := release.BuildCommit(t, stalePlansRelease), release.Current(t)
+	for name, test := range map[string]func(t *testing.T, before, now release.Tree){
 		"log that does not replay": rebuildPastSpoiledLog,
 		"both followers halted":    restoreWithoutQuorum,
 		"snapshot of every node":   snapshotAfterUpgrade,
@@ -32,140 +34,140 @@ func TestReleaseRecovery(t *testing.T) {
 }
 
 // rebuildPastSpoiledLog upgrades a cluster whose halted member would halt again if it replayed the leader's log.
-func rebuildPastSpoiledLog(t *testing.T, before, now tree) {
+func rebuildPastSpoiledLog(t *testing.T, before, now release.Tree) {
 	q := startJobQueue(t, 3, before)
-	leader, other, halted := q.nodes[0], q.nodes[1], q.nodes[2]
+	leader, other, halted := q.Nodes()[0], q.Nodes()[1], q.Nodes()[2]
 	q.forgetPlan(leader, other)
-	waitReadyz(t, halted.Client, false, "has halted")
-	q.skipTo(now)
-	waitReadyz(t, leader.Client, true, "")
-	waitReadyz(t, other.Client, true, "")
-	waitReadyz(t, halted.Client, false, "has halted")
-	leader.command("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
-	waitReadyz(t, halted.Client, true, "")
-	q.expectCopied("1,2")
+	harness.WaitReadyz(t, halted.Client, false, "has halted")
+	q.SkipTo(now.Program())
+	harness.WaitReadyz(t, leader.Client, true, "")
+	harness.WaitReadyz(t, other.Client, true, "")
+	harness.WaitReadyz(t, halted.Client, false, "has halted")
+	leader.Run("cluster", "rebuild", halted.ID, "--endpoints", leader.URL)
+	harness.WaitReadyz(t, halted.Client, true, "")
+	expectCopied(q.Processes, "1,2")
 	q.work()
 }
 
 // restoreWithoutQuorum follows the manual after both followers have halted: a backup of the old leader becomes a
 // cluster of this version.
-func restoreWithoutQuorum(t *testing.T, before, _ tree) {
+func restoreWithoutQuorum(t *testing.T, before, _ release.Tree) {
 	q := startJobQueue(t, 3, before)
-	defer q.end()
-	leader := q.nodes[0]
+	defer q.KillAll()
+	leader := q.Nodes()[0]
 	q.forgetPlan(leader)
-	for _, p := range q.nodes[1:] {
-		waitReadyz(t, p.Client, false, "has halted")
+	for _, p := range q.Nodes()[1:] {
+		harness.WaitReadyz(t, p.Client, false, "has halted")
 	}
 	file := filepath.Join(t.TempDir(), "backup")
-	leader.command("backup", file, "--endpoints", leader.URL)
-	restoreProcesses(t, file).expectCopied("1,2")
+	leader.Run("backup", file, "--endpoints", leader.URL)
+	expectCopied(restoreProcesses(t, file), "1,2")
 }
 
 // snapshotAfterUpgrade checks that every node of an idle cluster takes a snapshot once the last node is upgraded.
 // Until then, the upgraded nodes must refuse writes, and must be able to return to the old version.
-func snapshotAfterUpgrade(t *testing.T, before, now tree) {
+func snapshotAfterUpgrade(t *testing.T, before, now release.Tree) {
 	q := startJobQueue(t, 3, before)
 	q.createTasks()
-	first := q.nodes[0]
-	q.replace(first, now)
-	q.replace(q.nodes[1], now)
-	first.command("cluster", "lead", first.ID, "--endpoints", first.URL)
-	for _, p := range q.nodes[:2] {
-		_, err := p.exec(t, "DELETE FROM tasks")
-		if err == nil || !strings.Contains(err.Error(), "update "+q.nodes[2].ID+" (version ") {
+	first := q.Nodes()[0]
+	q.Replace(first, now.Program())
+	q.Replace(q.Nodes()[1], now.Program())
+	first.Run("cluster", "lead", first.ID, "--endpoints", first.URL)
+	for _, p := range q.Nodes()[:2] {
+		_, err := p.Exec(t, "DELETE FROM tasks")
+		if err == nil || !strings.Contains(err.Error(), "update "+q.Nodes()[2].ID+" (version ") {
 			t.Fatalf("a write through %s returns %v, want a refusal that names the old member", p.ID, err)
 		}
 	}
-	q.replace(first, before)
-	q.replace(first, now)
-	if _, err := q.nodes[2].exec(t, "DELETE FROM tasks"); err != nil {
+	q.Replace(first, before.Program())
+	q.Replace(first, now.Program())
+	if _, err := q.Nodes()[2].Exec(t, "DELETE FROM tasks"); err != nil {
 		t.Fatal(err)
 	}
 	older := map[string]bool{}
-	for _, p := range q.nodes {
-		for _, name := range p.snapshotDirs() {
+	for _, p := range q.Nodes() {
+		for _, name := range snapshotDirs(p) {
 			older[name] = true
 		}
 	}
-	q.replace(q.nodes[2], now)
-	for _, p := range q.nodes {
+	q.Replace(q.Nodes()[2], now.Program())
+	for _, p := range q.Nodes() {
 		clienttest.WaitFor(t, "a new snapshot of "+p.ID, func() error {
-			for _, name := range p.snapshotDirs() {
+			for _, name := range snapshotDirs(p) {
 				if !older[name] {
 					return nil
 				}
 			}
-			return errNotYet
+			return harness.ErrNotYet
 		})
 	}
 }
 
 // restoreWithRehearsals restores a log in which a statement ran with the plan that the rehearsal of a later
 // statement had left behind.
-func restoreWithRehearsals(t *testing.T, before, _ tree) {
+func restoreWithRehearsals(t *testing.T, before, _ release.Tree) {
 	q := startJobQueue(t, 1, before)
 	q.createTasks()
 	done := client.Statement{SQL: copyTasks, Params: []any{0, "done"}}
 	archived := client.Statement{SQL: copyTasks, Params: []any{1, "done"}} // This forces a new plan.
 	open := client.Statement{SQL: copyTasks, Params: []any{0, "open"}}
-	if _, err := q.db.ExecAll(requestContext(t), done, archived, open); err != nil {
+	if _, err := q.db.ExecAll(harness.RequestContext(t), done, archived, open); err != nil {
 		t.Fatal(err)
 	}
-	q.expectCopied("1")
-	q.nodes[0].stop()
-	restoreProcesses(t, q.backup).expectCopied("1")
+	expectCopied(q.Processes, "1")
+	q.Nodes()[0].Stop()
+	expectCopied(restoreProcesses(t, q.backup), "1")
 }
 
 func (q *jobQueue) createTasks() {
-	q.t.Helper()
-	if _, err := q.db.Script(requestContext(q.t), createTasks, nil); err != nil {
-		q.t.Fatal(err)
+	q.T().Helper()
+	if _, err := q.db.Script(harness.RequestContext(q.T()), createTasks, nil); err != nil {
+		q.T().Fatal(err)
 	}
 }
 
 // forgetPlan restarts the given nodes between two runs of copyTasks, and makes the first of them the leader. Only
 // these nodes copy both tasks. The other nodes, and every replay of the log, miss the second task.
-func (q *jobQueue) forgetPlan(nodes ...*Process) {
-	q.t.Helper()
+func (q *jobQueue) forgetPlan(nodes ...*harness.Process) {
+	q.T().Helper()
 	leader := nodes[0]
 	q.createTasks()
-	if _, err := leader.exec(q.t, copyTasks, 0, "open"); err != nil {
-		q.t.Fatal(err)
+	if _, err := leader.Exec(q.T(), copyTasks, 0, "open"); err != nil {
+		q.T().Fatal(err)
 	}
-	q.expectCopied("1")
+	expectCopied(q.Processes, "1")
 	for _, p := range nodes {
-		p.stop()
+		p.Stop()
 		p.Start()
 		q.WaitReady()
 	}
-	leader.command("cluster", "lead", leader.ID, "--endpoints", leader.URL)
-	if _, err := leader.exec(q.t, copyTasks, 0, "done"); err != nil {
-		q.t.Fatal(err)
+	leader.Run("cluster", "lead", leader.ID, "--endpoints", leader.URL)
+	if _, err := leader.Exec(q.T(), copyTasks, 0, "done"); err != nil {
+		q.T().Fatal(err)
 	}
 }
 
 // expectCopied checks the ids in the table copied on every node.
-func (c *Processes) expectCopied(ids string) {
-	c.t.Helper()
-	for _, p := range c.nodes {
-		if got := p.query(c.t, "SELECT group_concat(id) ids FROM copied", 0); got != `[{"ids":"`+ids+`"}]` {
-			c.t.Fatalf("%s has copied %s, want %s", p.ID, got, ids)
+func expectCopied(c *harness.Processes, ids string) {
+	c.T().Helper()
+	for _, p := range c.Nodes() {
+		if got := p.Query(c.T(), "SELECT group_concat(id) ids FROM copied", 0); got != `[{"ids":"`+ids+`"}]` {
+			c.T().Fatalf("%s has copied %s, want %s", p.ID, got, ids)
 		}
 	}
 }
 
 // restoreProcesses starts three nodes from a backup.
-func restoreProcesses(t *testing.T, backup string) *Processes {
+func restoreProcesses(t *testing.T, backup string) *harness.Processes {
 	t.Helper()
-	c := newProcesses(t, 3, "--sqlite-enabled")
-	c.nodes[0].command("restore", backup, "--data-dir", c.nodes[0].Dir)
-	c.start()
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
+	c.Nodes()[0].Run("restore", backup, "--data-dir", c.Nodes()[0].Dir)
+	c.Start()
 	return c
 }
 
 // snapshotDirs returns the directories of the node's complete snapshots.
-func (p *Process) snapshotDirs() []string {
+func snapshotDirs(p *harness.Process) []string {
 	names, _ := filepath.Glob(filepath.Join(p.Dir, "raft", "snapshots", "*[0-9]"))
 	return names
 }

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -127,7 +129,7 @@ const mixedKey = "a-key-of-thirty-two-bytes-or-more"
 
 // mixedCluster is a cluster whose nodes run different versions.
 type mixedCluster struct {
-	*Processes
+	*harness.Processes
 	// token has the access rules ownerRule and senderRule. It is sent if exchange.ruled is true.
 	token string
 
@@ -140,54 +142,55 @@ type mixedCluster struct {
 // requests that the older version supports. As long as any member is old, the older version must also be
 // able to read the snapshots and the SQL file of the newer version. An SQL transaction is open during every
 // restart.
-func requestsDuringUpdate(t *testing.T, from, to tree) {
-	c := &mixedCluster{Processes: newProcesses(t, 3, "--sqlite-enabled")}
-	for _, p := range c.nodes {
-		p.args[0], p.Key = from.program(), mixedKey
-		p.environ = append(p.environ, "RUSTKISS_API_KEY="+mixedKey)
+func requestsDuringUpdate(t *testing.T, from, to release.Tree) {
+	c := &mixedCluster{Processes: harness.NewProcesses(t, 3, "--sqlite-enabled")}
+	for _, p := range c.Nodes() {
+		p.SetProgram(from.Program())
+		p.Key = mixedKey
+		p.AddEnv("RUSTKISS_API_KEY=" + mixedKey)
 	}
-	c.start()
-	c.token = strings.TrimSpace(c.command(t, from, c.nodes[0], "token", "--rule", ownerRule, "--rule", senderRule))
+	c.Start()
+	c.token = strings.TrimSpace(c.command(t, from, c.Nodes()[0], "token", "--rule", ownerRule, "--rule", senderRule))
 	c.fill(t)
 	c.exchange(t, exchange{request: fmt.Sprintf(`POST /v1/sql/exec {"sql":%q}`, createDrafted)})
-	for i, p := range c.nodes {
-		next := c.nodes[(i+1)%len(c.nodes)]
+	for i, p := range c.Nodes() {
+		next := c.Nodes()[(i+1)%len(c.Nodes())]
 		// Without a newer record format, even the last node can be rolled back.
-		final := i == len(c.nodes)-1 && record.Format > releaseFormat
+		final := i == len(c.Nodes())-1 && record.Format > releaseFormat
 		tx := c.beginDrafted(t, next)
-		c.replace(p, to)
+		c.Replace(p, to.Program())
 		if final {
 			c.awaitFormat(t, p, from)
 		}
 		tx.moveTo(t, p)
 		tx.commit(t, p)
-		for _, leader := range []*Process{p, next} {
+		for _, leader := range []*harness.Process{p, next} {
 			c.command(t, to, p, "cluster", "lead", leader.ID)
-			for range c.nodes {
+			for range c.Nodes() {
 				c.round(t)
 			}
-			c.command(t, from, c.nodes[len(c.nodes)-1], "verify")
+			c.command(t, from, c.Nodes()[len(c.Nodes())-1], "verify")
 			c.command(t, to, p, "verify")
 		}
 		if !final {
 			c.rollBack(t, p, from)
 			c.exchange(t, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`})
 			c.exchange(t, exchange{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO drafted DEFAULT VALUES"}`})
-			c.replace(p, to)
+			c.Replace(p, to.Program())
 			c.exchange(t, exchange{request: `POST /v1/sql/commit {"transaction":"TX"}`})
 		}
 	}
-	c.checkNeverRebuilt(t)
+	c.CheckNeverRebuilt(t)
 }
 
 // awaitFormat waits until the cluster has switched to a record format whose snapshots the older version refuses.
-func (c *mixedCluster) awaitFormat(t *testing.T, p *Process, older tree) {
+func (c *mixedCluster) awaitFormat(t *testing.T, p *harness.Process, older release.Tree) {
 	clienttest.WaitFor(t, "the next record format", func() error {
 		backup := filepath.Join(t.TempDir(), "backup")
 		c.command(t, older, p, "backup", backup)
-		refusal, err := exec.Command(older.program(), "inspect", backup).CombinedOutput()
+		refusal, err := exec.Command(older.Program(), "inspect", backup).CombinedOutput()
 		if err == nil {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		t.Logf("the older version says: %s", refusal)
 		return nil
@@ -197,14 +200,14 @@ func (c *mixedCluster) awaitFormat(t *testing.T, p *Process, older tree) {
 // rollBack downgrades the upgraded node p, and checks that the older version can use p's files. It first
 // makes p the leader, has p take a snapshot, and sends more writes. The older version thus finds a snapshot,
 // and also finds later changes in the log and in the SQL file.
-func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
+func (c *mixedCluster) rollBack(t *testing.T, p *harness.Process, older release.Tree) {
 	c.command(t, older, p, "cluster", "lead", p.ID)
 	backup := filepath.Join(t.TempDir(), "backup")
 	c.command(t, older, p, "backup", backup)
 	c.command(t, older, p, "restore", backup, "--data-dir", t.TempDir())
 	c.round(t)
 	tx := c.beginDrafted(t, p)
-	c.replace(p, older)
+	c.Replace(p, older.Program())
 	tx.moveTo(t, p)
 	tx.commit(t, p)
 	c.round(t)
@@ -212,11 +215,11 @@ func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
 }
 
 // command runs the kissvdb program of version v against p, and returns its output.
-func (c *mixedCluster) command(t *testing.T, v tree, p *Process, args ...string) string {
+func (c *mixedCluster) command(t *testing.T, v release.Tree, p *harness.Process, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(v.program(), args...)
+	cmd := exec.Command(v.Program(), args...)
 	cmd.Env = []string{"KISSVDB_ENDPOINTS=" + p.URL, "RUSTKISS_API_KEY=" + mixedKey}
-	return output(t, cmd)
+	return harness.Output(t, cmd)
 }
 
 // fill writes the large collection.
@@ -237,21 +240,21 @@ func (c *mixedCluster) fill(t *testing.T) {
 func (c *mixedCluster) round(t *testing.T) {
 	c.rounds++
 	for i, e := range slices.Concat(documentExchanges, strictExchanges, sqlExchanges) {
-		c.exchangeWith(t, c.nodes[(c.rounds+i)%len(c.nodes)], e)
+		c.exchangeWith(t, c.Nodes()[(c.rounds+i)%len(c.Nodes())], e)
 	}
-	p := c.nodes[c.rounds%len(c.nodes)]
+	p := c.Nodes()[c.rounds%len(c.Nodes())]
 	c.beginDrafted(t, p).commit(t, p)
 }
 
 func (c *mixedCluster) exchange(t *testing.T, e exchange) {
 	t.Helper()
-	c.exchangeWith(t, c.nodes[c.sent%len(c.nodes)], e)
+	c.exchangeWith(t, c.Nodes()[c.sent%len(c.Nodes())], e)
 }
 
 // exchangeWith sends the request of e to p, and checks the response. It retries during an election. It does
 // not retry the error "overloaded", because that is how a node refuses requests that need all members to be
 // upgraded.
-func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) exchanged {
+func (c *mixedCluster) exchangeWith(t *testing.T, p *harness.Process, e exchange) exchanged {
 	t.Helper()
 	c.sent++
 	expand := strings.NewReplacer("NAME", fmt.Sprint("round", c.rounds), "TX", c.transaction).Replace
@@ -277,15 +280,15 @@ func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) exchan
 	var err error
 	clienttest.WaitFor(t, "a leader", func() error {
 		var offset uint64
-		offset, err = sender.Do(requestContext(t), method, path, body, &got)
+		offset, err = sender.Do(harness.RequestContext(t), method, path, body, &got)
 		sender.Header.Del("Kiss-Drafts")
 		c.offset = max(c.offset, offset)
-		if f, ok := errors.AsType[*Failure](err); ok && (f.Code == "no_leader" || f.Status == http.StatusGatewayTimeout) {
+		if f, ok := errors.AsType[*harness.Failure](err); ok && (f.Code == "no_leader" || f.Status == http.StatusGatewayTimeout) {
 			return err
 		}
 		return nil
 	})
-	if f, refused := errors.AsType[*Failure](err); refused && e.answer != "" {
+	if f, refused := errors.AsType[*harness.Failure](err); refused && e.answer != "" {
 		got = map[string]any{"error": f.Code, "sqlite_code": f.SQLiteCode}
 	}
 	if err := json.Unmarshal([]byte(cmp.Or(expand(e.answer), "{}")), &want); err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -11,21 +12,21 @@ import (
 // toward a majority, and remain non-voters until an operator promotes them.
 func TestReadReplicas(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.NonVoter = cfg.ID > "n3" }})
-	first := c.Leader().set("k", "1")
+	c := harness.Start(t, 3, harness.Options{Node: func(cfg *node.Config) { cfg.NonVoter = cfg.ID > "n3" }})
+	first := c.Leader().MustSet("k", "1")
 	replica, other := c.Join("n4"), c.Join("n5")
-	c.waitMembers(replica, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": false, "n5": false})
+	waitMembers(c, replica, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": false, "n5": false})
 
-	replica.expect("k", "1", first)
-	second := replica.set("k", "2")
-	if item, _, err := replica.Get(c.ctx(), "k", "consistency=linearizable"); err != nil || string(item.Value) != `"2"` {
+	replica.Expect("k", "1", first)
+	second := replica.MustSet("k", "2")
+	if item, _, err := replica.Get(c.Context(), "k", "consistency=linearizable"); err != nil || string(item.Value) != `"2"` {
 		t.Errorf("a linearizable read: %s, %v", item.Value, err)
 	}
-	stream, err := replica.Stream(c.ctx(), 0)
-	c.must(err)
+	stream, err := replica.Stream(c.Context(), 0)
+	c.Must(err)
 	for want := first; want <= second; want++ {
 		event, err := stream.Next()
-		c.must(err)
+		c.Must(err)
 		if event.ID != want {
 			t.Errorf("event %d, not %d", event.ID, want)
 		}
@@ -34,15 +35,15 @@ func TestReadReplicas(t *testing.T) {
 
 	// Two of the three voters are a majority, whatever else is down.
 	away := c.Followers()[0]
-	for _, m := range []*Member{away, replica, other} {
+	for _, m := range []*harness.Member{away, replica, other} {
 		m.Stop()
 	}
-	c.Leader().set("k", "3")
-	for _, m := range []*Member{away, replica, other} {
+	c.Leader().MustSet("k", "3")
+	for _, m := range []*harness.Member{away, replica, other} {
 		m.Restart()
 	}
-	c.wait("n4 to be a replica again", func() error {
-		v, err := replica.Cluster(c.ctx())
+	c.WaitFor("n4 to be a replica again", func() error {
+		v, err := replica.Cluster(c.Context())
 		if err != nil {
 			return err
 		}
@@ -54,10 +55,10 @@ func TestReadReplicas(t *testing.T) {
 		return nil
 	})
 
-	c.addVoter(replica)
+	addVoter(c, replica)
 	replica.Stop()
 	replica.Restart()
-	c.waitMembers(replica, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true, "n5": false})
-	c.transferLeadership(replica.ID)
-	c.WaitApplied(replica.set("k", "4"))
+	waitMembers(c, replica, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true, "n5": false})
+	transferLeadership(c, replica.ID)
+	c.WaitApplied(replica.MustSet("k", "4"))
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // costlyRequest is a request whose decoded or logged form could be much larger than its body.
@@ -65,70 +67,70 @@ func TestRequestMemory(t *testing.T) {
 	const limit = 512
 	for _, request := range costlyRequests() {
 		t.Run(request.name, func(t *testing.T) {
-			c := newProcesses(t, 3)
-			for _, p := range c.nodes {
-				p.environ = append(p.environ, fmt.Sprint("GOMEMLIMIT=", limit, "MiB"), "SQLITE_ENABLED=1", "REQUEST_TIMEOUT_SECS=300")
+			c := harness.NewProcesses(t, 3)
+			for _, p := range c.Nodes() {
+				p.AddEnv(fmt.Sprint("GOMEMLIMIT=", limit, "MiB"), "SQLITE_ENABLED=1", "REQUEST_TIMEOUT_SECS=300")
 			}
-			c.start()
+			c.Start()
 			leader, followers := c.Roles()
-			leader.putLarge("k", 190)
-			if _, err := leader.Do(requestContext(t), http.MethodPost, "/v1/sql/exec", map[string]string{"sql": "CREATE TABLE t(a)"}, nil); err != nil {
+			putLarge(leader, "k", 190)
+			if _, err := leader.Do(harness.RequestContext(t), http.MethodPost, "/v1/sql/exec", map[string]string{"sql": "CREATE TABLE t(a)"}, nil); err != nil {
 				t.Fatal(err)
 			}
-			before := make([]int64, len(c.nodes))
-			for i, p := range c.nodes {
-				p.awaitRows(0)
-				before[i] = p.resetPeak()
+			before := make([]int64, len(c.Nodes()))
+			for i, p := range c.Nodes() {
+				awaitRows(p, 0)
+				before[i] = resetPeak(p)
 			}
 			request.send(followers[0])
-			for i, p := range c.nodes {
-				p.awaitRows(request.rows)
-				grown := procCounter(p.cmd.Process.Pid, "status", "VmHWM")>>10 - before[i]
+			for i, p := range c.Nodes() {
+				awaitRows(p, request.rows)
+				grown := harness.ProcCounter(p.PID(), "status", "VmHWM")>>10 - before[i]
 				if t.Logf("node %d has grown by %d MiB", i+1, grown); grown >= request.growth {
 					t.Errorf("that is not below %d MiB", request.growth)
 				}
 			}
 			followers[1].Kill()
 			followers[1].Start()
-			followers[1].awaitRows(request.rows)
-			followers[1].checkPeak(limit)
+			awaitRows(followers[1], request.rows)
+			checkPeak(followers[1], limit)
 		})
 	}
 }
 
-func (r *costlyRequest) send(p *Process) {
-	ctx, cancel := context.WithTimeout(p.t.Context(), 5*time.Minute)
+func (r *costlyRequest) send(p *harness.Process) {
+	ctx, cancel := context.WithTimeout(p.T().Context(), 5*time.Minute)
 	defer cancel()
 	status := http.StatusOK
 	_, err := p.Do(ctx, http.MethodPost, r.path, r.body(), nil)
-	if f, ok := errors.AsType[*Failure](err); ok {
+	if f, ok := errors.AsType[*harness.Failure](err); ok {
 		status = f.Status
 	} else if err != nil {
-		p.t.Fatal(err)
+		p.T().Fatal(err)
 	}
 	if status != r.status {
-		p.t.Fatalf("got %v, want the status %d", err, r.status)
+		p.T().Fatalf("got %v, want the status %d", err, r.status)
 	}
 }
 
 // resetPeak makes the present memory of the process its peak, and returns it in MiB.
-func (p *Process) resetPeak() int64 {
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.cmd.Process.Pid), []byte("5"), 0); err != nil {
-		p.t.Fatal(err)
+func resetPeak(p *harness.Process) int64 {
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.PID()), []byte("5"), 0); err != nil {
+		p.T().Fatal(err)
 	}
-	return procCounter(p.cmd.Process.Pid, "status", "VmHWM") >> 10
+	return harness.ProcCounter(p.PID(), "status", "VmHWM") >> 10
 }
 
 // awaitRows waits until the node has caught up, and checks the number of rows in the table t.
-func (p *Process) awaitRows(want int) {
-	p.t.Helper()
+func awaitRows(p *harness.Process, want int) {
+	p.T().Helper()
 	var result struct{ Rows []struct{ N int } }
-	p.await("the rows", func() error {
+	p.Await("the rows", func() error {
 		query := map[string]string{"sql": "SELECT count(*) AS n FROM t"}
-		_, err := p.Do(requestContext(p.t), http.MethodPost, "/v1/sql/query?consistency=linearizable", query, &result)
+		_, err := p.Do(harness.RequestContext(p.T()), http.MethodPost, "/v1/sql/query?consistency=linearizable", query, &result)
 		return err
 	})
 	if got := result.Rows[0].N; got != want {
-		p.t.Errorf("the table has %d rows, not %d", got, want)
+		p.T().Errorf("the table has %d rows, not %d", got, want)
 	}
 }

@@ -7,41 +7,42 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
 func TestFullRestart(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	var offset uint64
 	for i := range 50 {
-		offset = c.members[i%3].set(fmt.Sprintf("k%d", i%20), fmt.Sprint(i))
+		offset = c.Members()[i%3].MustSet(fmt.Sprintf("k%d", i%20), fmt.Sprint(i))
 	}
-	cluster, err := c.members[0].Cluster(c.ctx())
-	c.must(err)
+	cluster, err := c.Members()[0].Cluster(c.Context())
+	c.Must(err)
 	for round := range 2 {
-		for _, m := range c.members {
+		for _, m := range c.Members() {
 			if round == 0 {
 				m.Stop()
 			} else {
 				m.Kill()
 			}
 		}
-		for _, m := range c.members {
+		for _, m := range c.Members() {
 			m.Restart()
 		}
 		c.WaitApplied(offset)
-		for _, m := range c.members {
-			m.expect("k9", "49", offset)
+		for _, m := range c.Members() {
+			m.Expect("k9", "49", offset)
 		}
-		next := c.Leader().set("after", fmt.Sprint(round))
+		next := c.Leader().MustSet("after", fmt.Sprint(round))
 		if next != offset+1 {
 			t.Fatalf("first offset after restart %d is %d, want %d", round, next, offset+1)
 		}
 		offset = next
 	}
-	after, err := c.members[0].Cluster(c.ctx())
-	c.must(err)
+	after, err := c.Members()[0].Cluster(c.Context())
+	c.Must(err)
 	if after.Cluster == "" || after.Cluster != cluster.Cluster {
 		t.Errorf("cluster id was %q and is %q", cluster.Cluster, after.Cluster)
 	}
@@ -51,15 +52,15 @@ func TestFullRestart(t *testing.T) {
 // majority of one.
 func TestOneNode(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1)
+	c := harness.Start(t, 1)
 	m := c.Leader()
-	offset := m.set("k", "v")
+	offset := m.MustSet("k", "v")
 	m.Kill()
 	m.Restart()
 	c.Leader()
 	c.WaitApplied(offset)
-	m.expect("k", "v", offset)
-	if next := m.set("k", "w"); next != offset+1 {
+	m.Expect("k", "v", offset)
+	if next := m.MustSet("k", "w"); next != offset+1 {
 		t.Errorf("offset after restart is %d, want %d", next, offset+1)
 	}
 }
@@ -67,16 +68,16 @@ func TestOneNode(t *testing.T) {
 // TestMemoryOnly checks that a node without a data directory and without peers can write and read a key.
 func TestMemoryOnly(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.Dir, cfg.Peers, cfg.Events.Dir = "", nil, "" }})
+	c := harness.Start(t, 1, harness.Options{Node: func(cfg *node.Config) { cfg.Dir, cfg.Peers, cfg.Events.Dir = "", nil, "" }})
 	m := c.Leader()
-	m.expect("k", "v", m.set("k", "v"))
+	m.Expect("k", "v", m.MustSet("k", "v"))
 }
 
 // TestStartIsRefused checks that a node refuses to start, and gives the reason, if the data directory
 // cannot be its own.
 func TestStartIsRefused(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1)
+	c := harness.Start(t, 1)
 	m := c.Leader()
 	refused := func(name, want string, change func(*node.Config)) {
 		t.Helper()
@@ -97,7 +98,7 @@ func TestStartIsRefused(t *testing.T) {
 	})
 	refused("directory is a file", "directory", func(cfg *node.Config) {
 		cfg.Dir = t.TempDir() + "/file"
-		c.must(os.WriteFile(cfg.Dir, nil, 0o600))
+		c.Must(os.WriteFile(cfg.Dir, nil, 0o600))
 	})
 	// The refused starts must not have damaged the data.
 	m.Restart()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // TestKeyRotation replaces the API key of a cluster node by node, as docs/SECURITY.md describes. Clients
@@ -19,23 +20,23 @@ import (
 func TestKeyRotation(t *testing.T) {
 	t.Parallel()
 	const before, after = "the key before, of thirty-two bytes", "the key after, of thirty-two bytes!"
-	c := newProcesses(t, 3)
-	t.Cleanup(c.end)
+	c := harness.NewProcesses(t, 3)
+	t.Cleanup(c.KillAll)
 	var urls []string
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		urls = append(urls, p.URL)
-		p.environ = []string{keyVariable(before)}
+		p.SetEnv(keyVariable(before))
 		p.Start()
 	}
 	c.WaitReady()
 	restart := func(environ ...string) {
 		t.Helper()
-		for _, p := range c.nodes {
+		for _, p := range c.Nodes() {
 			p.Signal(syscall.SIGTERM)
-			if err := p.Wait(requestTimeout); err != nil {
+			if err := p.Wait(harness.RequestTimeout); err != nil {
 				t.Fatal(err)
 			}
-			p.environ = environ
+			p.SetEnv(environ...)
 			p.Start()
 			c.WaitReady()
 		}
@@ -66,10 +67,8 @@ func TestKeyRotation(t *testing.T) {
 			}
 		}
 	}
-	for _, p := range c.nodes {
-		p.log.mu.Lock()
-		log := p.log.buf.String()
-		p.log.mu.Unlock()
+	for _, p := range c.Nodes() {
+		log := p.Log().String()
 		for _, secret := range []string{keyText(before), keyText(after), "eyJ"} {
 			if strings.Contains(log, secret) {
 				t.Errorf("the log of %s has a key or a token", p.ID)
@@ -86,10 +85,7 @@ func keyVariable(key string) string { return "RUSTKISS_API_KEY=" + keyText(key) 
 // signToken runs kissvdb token.
 func signToken(t *testing.T, key string) string {
 	t.Helper()
-	bin, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := harness.Program(t)
 	sign := exec.Command(bin, "token", "--write", "state/token")
 	sign.Env = []string{keyVariable(key)}
 	text, err := sign.Output()

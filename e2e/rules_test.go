@@ -19,6 +19,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -71,7 +72,7 @@ type ruledUser struct {
 // if alone in it. It sends random requests, resumes streams and restarts leaders.
 func TestRulesAgainstTwins(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{
+	c := harness.Start(t, 3, harness.Options{
 		API: func(cfg *api.Config) { cfg.APIKey = rulesKey },
 		// Keep few events in memory, so that some streams resume from disk.
 		Node: func(cfg *node.Config) { cfg.Events.Ring = 100 },
@@ -91,12 +92,12 @@ func TestRulesAgainstTwins(t *testing.T) {
 		if parts[2] != "" {
 			in = json.RawMessage(parts[2])
 		}
-		at, err := client.Do(c.ctx(), parts[0], parts[1], in, &out)
+		at, err := client.Do(c.Context(), parts[0], parts[1], in, &out)
 		offset = max(offset, at)
-		if f, refused := errors.AsType[*Failure](err); refused {
+		if f, refused := errors.AsType[*harness.Failure](err); refused {
 			return f.Status, f.Error()
 		}
-		c.must(err)
+		c.Must(err)
 		return http.StatusOK, string(out)
 	}
 	users := []*ruledUser{newRuledUser(t, "ann", "quince"), newRuledUser(t, "bob", "quincy")}
@@ -184,11 +185,11 @@ func (u *ruledUser) putBoth(collection string, n int) string {
 }
 
 // follow resumes a stream until it has caught up with offset, and returns the names of its events.
-func (u *ruledUser) follow(t *testing.T, m *Member, live bool, offset uint64) (names []string) {
+func (u *ruledUser) follow(t *testing.T, m *harness.Member, live bool, offset uint64) (names []string) {
 	t.Helper()
 	query := map[bool]string{true: "snapshot=1&collection=shared&"}[live]
 	url := fmt.Sprintf("%s/v1/stream?%sprogress=1&min_offset=%d&lastEventId=%s&access_token=%s", m.URL, query, offset, cmp.Or(u.lastID[live], "none"), u.token)
-	req, _ := http.NewRequestWithContext(requestContext(t), http.MethodGet, url, nil)
+	req, _ := http.NewRequestWithContext(harness.RequestContext(t), http.MethodGet, url, nil)
 	res, err := m.HTTP.Do(req)
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 )
 
@@ -24,8 +25,8 @@ import (
 // stream.
 type secondUser struct {
 	t       *testing.T
-	node    *Process
-	client  *Client
+	node    *harness.Process
+	client  *harness.Client
 	stop    context.CancelFunc
 	putting sync.WaitGroup
 
@@ -43,10 +44,10 @@ const (
 	putPause = 10 * time.Millisecond
 )
 
-func startSecondUser(t *testing.T, p *Process) *secondUser {
+func startSecondUser(t *testing.T, p *harness.Process) *secondUser {
 	claims := access.Claims{Write: []string{"state/" + secondKey}}
 	claims.Subject, claims.ExpiresAt = secondKey, jwt.NewNumericDate(time.Now().AddDate(0, 0, 1))
-	u := &secondUser{t: t, node: p, client: NewClient(p.URL)}
+	u := &secondUser{t: t, node: p, client: harness.NewClient(p.URL)}
 	var err error
 	if u.client.Key, err = access.Sign(grammar.APIKey, claims); err != nil {
 		t.Fatal(err)
@@ -71,7 +72,7 @@ func startSecondUser(t *testing.T, p *Process) *secondUser {
 func (u *secondUser) put() bool {
 	start, wasFull := time.Now(), u.refused.Load()
 	_, _, err := u.client.Set(u.t.Context(), secondKey, strconv.Itoa(len(u.waits)))
-	var f *Failure
+	var f *harness.Failure
 	switch {
 	case err == nil:
 		u.waits = append(u.waits, time.Since(start))
@@ -108,7 +109,7 @@ func (u *secondUser) dataFillsANode() bool {
 }
 
 // follow counts the events of stream until an event is wrong or missing.
-func (u *secondUser) follow(stream *Stream) {
+func (u *secondUser) follow(stream *harness.Stream) {
 	defer stream.Close()
 	for {
 		e, err := stream.Next()
@@ -138,7 +139,7 @@ func (u *secondUser) finish() {
 	}
 	clienttest.WaitFor(u.t, "the events of all puts", func() error {
 		if int(u.streamed.Load()) < len(u.waits) && !u.t.Failed() {
-			return errNotYet
+			return harness.ErrNotYet
 		}
 		return nil
 	})

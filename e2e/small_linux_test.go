@@ -8,68 +8,20 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
-
-// smallDisk is the mount option that sets the disk size of each node in TestSmallMachines. It is large
-// enough that an empty node does not consider its disk low on space and start to clean up.
-const smallDisk = "size=420m"
-
-// onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of memory.
-func (c *Processes) onSmallMachines(disk string) {
-	c.onOwnDisks(func(p *Process) { p.mountTmpfs(disk) })
-	for _, p := range c.nodes {
-		p.args = append([]string{"sh", "-c", `ulimit -n 1024 && GOMEMLIMIT=512MiB exec "$@"`, "sh"}, p.args...)
-	}
-}
-
-func (p *Process) mountTmpfs(options string) {
-	if err := unix.Mount("tmpfs", p.Dir, "tmpfs", 0, options); err != nil {
-		testenv.CannotMount(p.t, err)
-	}
-}
-
-// onOwnDisks calls mount to put a file system on each node's data directory. Only this goroutine and the
-// processes that it starts see the disks, which disappear with them.
-func (c *Processes) onOwnDisks(mount func(*Process)) {
-	// The thread is never unlocked, because no other goroutine may run in its mount namespace.
-	runtime.LockOSThread()
-	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		testenv.CannotMount(c.t, err)
-	}
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		testenv.CannotMount(c.t, err)
-	}
-	for _, p := range c.nodes {
-		if err := os.Mkdir(p.Dir, 0o700); err != nil {
-			c.t.Fatal(err)
-		}
-		mount(p)
-		c.t.Cleanup(func() {
-			if err := unix.Unmount(p.Dir, 0); err != nil {
-				c.t.Error(err)
-			}
-		})
-		// Let the node derive the size limit of its log from the size of the disk.
-		p.environ = nil
-	}
-}
 
 // filler fills one data model. Each call of write adds about 60 KB.
 type filler struct {
 	name  string
-	write func(ctx context.Context, c *Client, i int) error
-	clear func(ctx context.Context, c *Client, i int) error // deletes what write has written
+	write func(ctx context.Context, c *harness.Client, i int) error
+	clear func(ctx context.Context, c *harness.Client, i int) error // deletes what write has written
 }
 
 // incompressible returns text that hardly compresses, so that little of it fills a disk.
@@ -80,7 +32,7 @@ func incompressible(size int) string {
 }
 
 func fillers() []filler {
-	do := func(ctx context.Context, c *Client, method, path string, body any) error {
+	do := func(ctx context.Context, c *harness.Client, method, path string, body any) error {
 		_, err := c.Do(ctx, method, path, body, nil)
 		return err
 	}
@@ -88,17 +40,21 @@ func fillers() []filler {
 	doc := func(i int) string { return fmt.Sprint("/v1/doc/fill/", i) }
 	return []filler{
 		{"keys",
-			func(ctx context.Context, c *Client, i int) error {
+			func(ctx context.Context, c *harness.Client, i int) error {
 				return do(ctx, c, http.MethodPut, key(i), map[string]any{"value": incompressible(60_000)})
 			},
-			func(ctx context.Context, c *Client, i int) error { return do(ctx, c, http.MethodDelete, key(i), nil) }},
+			func(ctx context.Context, c *harness.Client, i int) error {
+				return do(ctx, c, http.MethodDelete, key(i), nil)
+			}},
 		{"documents",
-			func(ctx context.Context, c *Client, i int) error {
+			func(ctx context.Context, c *harness.Client, i int) error {
 				return do(ctx, c, http.MethodPut, doc(i), map[string]any{"number": i, "text": incompressible(60_000)})
 			},
-			func(ctx context.Context, c *Client, i int) error { return do(ctx, c, http.MethodDelete, doc(i), nil) }},
+			func(ctx context.Context, c *harness.Client, i int) error {
+				return do(ctx, c, http.MethodDelete, doc(i), nil)
+			}},
 		{"vectors",
-			func(ctx context.Context, c *Client, i int) error {
+			func(ctx context.Context, c *harness.Client, i int) error {
 				var items []any
 				for j := range 30 {
 					vector := make([]int, 512)
@@ -109,7 +65,7 @@ func fillers() []filler {
 				}
 				return do(ctx, c, http.MethodPost, "/v1/vector/fill/upsert_batch", map[string]any{"items": items})
 			},
-			func(ctx context.Context, c *Client, i int) error {
+			func(ctx context.Context, c *harness.Client, i int) error {
 				var ids []string
 				for j := range 30 {
 					ids = append(ids, fmt.Sprint(i, "-", j))
@@ -117,10 +73,10 @@ func fillers() []filler {
 				return do(ctx, c, http.MethodPost, "/v1/vector/fill/delete_batch", map[string]any{"ids": ids})
 			}},
 		{"rows",
-			func(ctx context.Context, c *Client, i int) error {
+			func(ctx context.Context, c *harness.Client, i int) error {
 				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "INSERT INTO fill VALUES (?, ?)", "params": []any{i, incompressible(60_000)}})
 			},
-			func(ctx context.Context, c *Client, i int) error {
+			func(ctx context.Context, c *harness.Client, i int) error {
 				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "DELETE FROM fill WHERE id = ?", "params": []any{i}})
 			}},
 	}
@@ -131,9 +87,9 @@ func fillers() []filler {
 // of the full nodes. Deletes must free space, so that writes are accepted again.
 func TestSmallMachines(t *testing.T) {
 	t.Parallel()
-	c := newProcesses(t, 3, "--sqlite-enabled")
-	c.onSmallMachines(smallDisk)
-	c.start()
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
+	c.OnSmallMachines(harness.SmallDisk)
+	c.Start()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	leader := c.Leader()
@@ -152,36 +108,36 @@ func TestSmallMachines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	watched := c.watch(ctx, offset)
-	written := c.fill(ctx)
+	watched := watch(ctx, c, offset)
+	written := fill(ctx, c)
 	watched()
 	t.Logf("writes of each model until there was no space: %v", written)
 
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		p.Kill()
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		p.Start()
 	}
 	c.WaitReady()
-	watched = c.watch(ctx, offset)
-	c.clear(ctx, written)
+	watched = watch(ctx, c, offset)
+	empty(ctx, c, written)
 	watched()
 }
 
 // fill writes to all models, through all nodes, until they refuse it for lack of space. It
 // returns the number of writes per model, including the refused one.
-func (c *Processes) fill(ctx context.Context) []int {
+func fill(ctx context.Context, c *harness.Processes) []int {
 	written := make([]int, len(fillers()))
 	var writers sync.WaitGroup
 	for i, f := range fillers() {
 		writers.Go(func() {
 			var err error
 			for ; err == nil; written[i]++ {
-				err = f.write(ctx, c.nodes[written[i]%len(c.nodes)].Client, written[i])
+				err = f.write(ctx, c.Nodes()[written[i]%len(c.Nodes())].Client, written[i])
 			}
 			if checkInsufficientStorage(err, "") != nil {
-				c.t.Errorf("%s, write %d: %v", f.name, written[i], err)
+				c.T().Errorf("%s, write %d: %v", f.name, written[i], err)
 			}
 		})
 	}
@@ -189,14 +145,14 @@ func (c *Processes) fill(ctx context.Context) []int {
 	return written
 }
 
-// clear deletes what fill has written, and waits until all models accept writes again.
-func (c *Processes) clear(ctx context.Context, written []int) {
+// empty deletes what fill has written, and waits until all models accept writes again.
+func empty(ctx context.Context, c *harness.Processes, written []int) {
 	var writers sync.WaitGroup
 	for i, f := range fillers() {
 		writers.Go(func() {
 			for j := range written[i] {
-				if err := f.clear(ctx, c.nodes[j%len(c.nodes)].Client, j); err != nil {
-					c.t.Errorf("%s, delete %d: %v", f.name, j, err)
+				if err := f.clear(ctx, c.Nodes()[j%len(c.Nodes())].Client, j); err != nil {
+					c.T().Errorf("%s, delete %d: %v", f.name, j, err)
 					return
 				}
 			}
@@ -204,36 +160,36 @@ func (c *Processes) clear(ctx context.Context, written []int) {
 	}
 	writers.Wait()
 	for _, f := range fillers() {
-		clienttest.WaitFor(c.t, f.name+" to be accepted again", func() error { return f.write(ctx, c.nodes[0].Client, 0) })
+		clienttest.WaitFor(c.T(), f.name+" to be accepted again", func() error { return f.write(ctx, c.Nodes()[0].Client, 0) })
 	}
 }
 
 // watch reads a key, the stream and the health of every node until done is called. None
 // of this may fail.
-func (c *Processes) watch(ctx context.Context, offset uint64) (done func()) {
+func watch(ctx context.Context, c *harness.Processes, offset uint64) (done func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes() {
 		watchers.Go(func() {
 			tick := time.NewTicker(200 * time.Millisecond)
 			defer tick.Stop()
 			for ; ctx.Err() == nil; <-tick.C {
-				item, _, err := p.Get(ctx, "k", atLeast(offset))
+				item, _, err := p.Get(ctx, "k", harness.AtLeast(offset))
 				if err == nil && !bytes.Equal(item.Value, []byte(`"v"`)) {
 					err = fmt.Errorf("the value is %s", item.Value)
 				}
 				if err == nil {
-					err = c.healthy(ctx, p)
+					err = healthy(ctx, c, p)
 				}
 				if err != nil && ctx.Err() == nil {
-					c.t.Errorf("%s: %v", p.ID, err)
+					c.T().Errorf("%s: %v", p.ID, err)
 					return
 				}
 			}
 		})
 		watchers.Go(func() {
 			if err := followStream(ctx, p.Client, offset); err != nil && ctx.Err() == nil {
-				c.t.Errorf("the stream of %s: %v", p.ID, err)
+				c.T().Errorf("the stream of %s: %v", p.ID, err)
 			}
 		})
 	}
@@ -245,7 +201,7 @@ func (c *Processes) watch(ctx context.Context, offset uint64) (done func()) {
 
 // healthy returns an error unless /livez responds with 200 and /readyz with 200 or 503. It accepts 503
 // because a node that lags briefly is not ready.
-func (c *Processes) healthy(ctx context.Context, p *Process) error {
+func healthy(ctx context.Context, c *harness.Processes, p *harness.Process) error {
 	for path, good := range map[string][]int{"/livez": {http.StatusOK}, "/readyz": {http.StatusOK, http.StatusServiceUnavailable}} {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL+path, nil)
 		if err != nil {
@@ -264,7 +220,7 @@ func (c *Processes) healthy(ctx context.Context, p *Process) error {
 
 // followStream reads a stream until ctx is done. It returns an error if events are skipped without a gap
 // event.
-func followStream(ctx context.Context, c *Client, since uint64) error {
+func followStream(ctx context.Context, c *harness.Client, since uint64) error {
 	s, err := c.Stream(ctx, since)
 	if err != nil {
 		return err

@@ -7,68 +7,50 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
-
-// smallLogs returns options that make nodes take snapshots often and keep few log entries. The functions in
-// changes adjust the configuration further.
-func smallLogs(changes ...func(*node.Config)) Options {
-	return Options{
-		Node: func(cfg *node.Config) {
-			cfg.SnapshotInterval, cfg.Events.SegmentBytes = 50*time.Millisecond, 4<<10
-			for _, change := range changes {
-				change(cfg)
-			}
-		},
-		Hooks: func(_ string, h *node.Hooks) { h.SnapshotEntries, h.TrailingLogs, h.ManyKeys = snapshotEntries, 20, 1 },
-	}
-}
-
-// snapshotEntries is the number of log entries between snapshots under smallLogs.
-const snapshotEntries = 50
 
 // TestSnapshotInstall checks that a node that has fallen behind the leader's retained log receives both the
 // state and the past events of the stream.
 func TestSnapshotInstall(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs())
+	c := harness.Start(t, 3, harness.SmallLogs())
 	away := c.Followers()[0]
-	before := c.Leader().set("before", "1")
+	before := c.Leader().MustSet("before", "1")
 	c.WaitApplied(before)
 	away.Stop()
 	var offset uint64
 	leader := c.Leader()
-	leader.createCollection("large")
+	createCollection(leader, "large")
 	for i := range 25 {
 		p := map[string]any{"id": fmt.Sprint(i), "vector": make([]float32, vectorDim), "meta": strings.Repeat("m", 60_000)}
-		_, err := leader.Do(c.ctx(), "POST", "/v1/vector/large/upsert", p, nil)
-		c.must(err)
+		_, err := leader.Do(c.Context(), "POST", "/v1/vector/large/upsert", p, nil)
+		c.Must(err)
 	}
 	for i := range 300 {
-		offset = leader.set(fmt.Sprintf("k%d", i%40), fmt.Sprint(i))
+		offset = leader.MustSet(fmt.Sprintf("k%d", i%40), fmt.Sprint(i))
 	}
-	c.wait("a snapshot on the leader", func() error {
+	c.WaitFor("a snapshot on the leader", func() error {
 		found, err := filepath.Glob(filepath.Join(leader.Config.Dir, "raft", "snapshots", "*"))
 		if err != nil || slices.ContainsFunc(found, func(name string) bool { return filepath.Ext(name) != ".tmp" }) {
 			return err
 		}
-		return errNotYet
+		return harness.ErrNotYet
 	})
 	away.Restart()
 	c.WaitApplied(offset)
-	away.expect("k39", "279", offset)
+	away.Expect("k39", "279", offset)
 	// Make sure that a snapshot was installed, or the test would prove nothing. Raft logs this message
 	// shortly after the state is restored.
-	c.wait("the log to report an installed snapshot", func() error {
-		if !c.log.contains("Installed remote snapshot") {
-			return errNotYet
+	c.WaitFor("the log to report an installed snapshot", func() error {
+		if !c.Log().Contains("Installed remote snapshot") {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	c.expectShared(away, "vectors", "large", "vectors.bin")
-	events, floor, err := readStream(c.ctx(), away.Client, offset, eventText)
+	expectShared(c, away, "vectors", "large", "vectors.bin")
+	events, floor, err := harness.ReadStream(c.Context(), away.Client, offset, harness.EventText)
 	if err != nil || floor != 1 {
 		t.Fatalf("stream of the node that was away: from %d, %d bytes, %v", floor, len(events), err)
 	}
@@ -80,21 +62,21 @@ func TestSnapshotInstall(t *testing.T) {
 
 // expectShared checks that each snapshot of m contains a hard link to the store file at path, even if the
 // snapshot came from another node.
-func (c *Cluster) expectShared(m *Member, path ...string) {
-	c.t.Helper()
+func expectShared(c *harness.Cluster, m *harness.Member, path ...string) {
+	c.T().Helper()
 	dir := m.Config.Dir
 	file, err := os.Stat(filepath.Join(dir, filepath.Join(path...)))
-	c.must(err)
+	c.Must(err)
 	snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*[0-9]"))
-	c.must(err)
+	c.Must(err)
 	for _, snapshot := range snapshots {
 		parts, err := filepath.Glob(filepath.Join(snapshot, "*.part"))
-		c.must(err)
+		c.Must(err)
 		if !slices.ContainsFunc(parts, func(part string) bool {
 			info, err := os.Stat(part)
 			return err == nil && os.SameFile(info, file)
 		}) {
-			c.t.Errorf("%s has its own copy of %v", filepath.Base(snapshot), path)
+			c.T().Errorf("%s has its own copy of %v", filepath.Base(snapshot), path)
 		}
 	}
 }
@@ -103,26 +85,26 @@ func (c *Cluster) expectShared(m *Member, path ...string) {
 // forgotten its votes and acknowledgments, and becomes a voter again once it has caught up.
 func TestWipedNode(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs())
+	c := harness.Start(t, 3, harness.SmallLogs())
 	leader := c.Leader()
 	var offset uint64
 	for i := range 120 {
-		offset = leader.set(fmt.Sprintf("k%d", i%40), fmt.Sprint(i))
+		offset = leader.MustSet(fmt.Sprintf("k%d", i%40), fmt.Sprint(i))
 	}
 	wiped := c.Followers()[0]
 	wiped.Stop()
-	c.must(os.RemoveAll(wiped.Config.Dir))
+	c.Must(os.RemoveAll(wiped.Config.Dir))
 	wiped.Restart()
 	c.WaitApplied(offset)
-	c.waitMembers(leader, map[string]bool{"n1": true, "n2": true, "n3": true})
+	waitMembers(c, leader, map[string]bool{"n1": true, "n2": true, "n3": true})
 	// The wiped node's vote counts again: after another node is killed, the remaining two form a quorum.
 	for _, m := range c.Followers() {
 		if m != wiped {
 			m.Kill()
 		}
 	}
-	wiped.expect("with", "two", wiped.set("with", "two"))
-	for _, m := range c.members {
+	wiped.Expect("with", "two", wiped.MustSet("with", "two"))
+	for _, m := range c.Members() {
 		if !m.Running() {
 			m.Restart()
 		}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -41,34 +41,18 @@ func sqlCorpus(t testing.TB) []statement {
 	return all
 }
 
-// exec runs a statement that writes, and returns its offset.
-func (c *Client) exec(t testing.TB, sql string, params ...any) (uint64, error) {
-	return c.Do(requestContext(t), http.MethodPost, "/v1/sql/exec", map[string]any{"sql": sql, "params": params}, nil)
-}
-
-// query runs a linearizable SQL query once the node has applied offset, and returns the rows as JSON.
-func (c *Client) query(t testing.TB, sql string, offset uint64) string {
-	t.Helper()
-	var out struct{ Rows json.RawMessage }
-	path := "/v1/sql/query?consistency=linearizable&" + atLeast(offset)
-	if _, err := c.Do(requestContext(t), http.MethodPost, path, map[string]any{"sql": sql}, &out); err != nil {
-		t.Fatalf("%s: %v", sql, err)
-	}
-	return string(out.Rows)
-}
-
 // dump returns the tables of a node with all their rows, in the order in which
 // the engine finds them.
-func (c *Client) dump(t testing.TB, offset uint64) map[string]string {
+func dump(t testing.TB, c *harness.Client, offset uint64) map[string]string {
 	t.Helper()
 	var tables []struct{ Name, SQL string }
 	const list = "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND name <> '_kissvdb'"
-	if err := json.Unmarshal([]byte(c.query(t, list, offset)), &tables); err != nil {
+	if err := json.Unmarshal([]byte(c.Query(t, list, offset)), &tables); err != nil {
 		t.Fatal(err)
 	}
 	dump := map[string]string{}
 	for _, table := range tables {
-		dump[table.Name] = table.SQL + "\n" + c.query(t, `SELECT * FROM "`+table.Name+`"`, offset)
+		dump[table.Name] = table.SQL + "\n" + c.Query(t, `SELECT * FROM "`+table.Name+`"`, offset)
 	}
 	return dump
 }
@@ -77,14 +61,14 @@ func (c *Client) dump(t testing.TB, offset uint64) map[string]string {
 // halfway, and then compares all their tables.
 func TestSQLCorpus(t *testing.T) {
 	t.Parallel()
-	o := smallLogs(func(cfg *node.Config) { cfg.SQL.Open = true })
+	o := harness.SmallLogs(func(cfg *node.Config) { cfg.SQL.Open = true })
 	small := o.Hooks
 	o.Hooks = func(id string, h *node.Hooks) {
 		small(id, h)
 		skew := map[string]time.Duration{"n1": -time.Hour, "n3": 5 * time.Hour}[id]
 		h.Wall = func() time.Time { return time.Now().Add(skew) }
 	}
-	c := Start(t, 3, o)
+	c := harness.Start(t, 3, o)
 	all := sqlCorpus(t)
 	if len(all) < 200 {
 		t.Errorf("the corpus has only %d statements", len(all))
@@ -94,8 +78,8 @@ func TestSQLCorpus(t *testing.T) {
 		if i == len(all)/2 {
 			c.Join("n4")
 		}
-		at, err := c.members[i%len(c.members)].exec(t, s.sql)
-		var f *Failure
+		at, err := c.Members()[i%len(c.Members())].Exec(t, s.sql)
+		var f *harness.Failure
 		switch {
 		case s.refused == "" && err != nil:
 			t.Errorf("%s\n%v", s.sql, err)
@@ -106,12 +90,12 @@ func TestSQLCorpus(t *testing.T) {
 		}
 		offset = max(offset, at)
 	}
-	want := c.members[0].dump(t, offset)
+	want := dump(t, c.Members()[0].Client, offset)
 	if len(want) < 20 {
 		t.Errorf("only %d tables are left", len(want))
 	}
-	for _, m := range c.members[1:] {
-		got := m.dump(t, offset)
+	for _, m := range c.Members()[1:] {
+		got := dump(t, m.Client, offset)
 		for table, rows := range want {
 			if got[table] != rows {
 				t.Errorf("table %s of %s is\n%s\nand of n1\n%s", table, m.ID, got[table], rows)
@@ -127,8 +111,8 @@ func TestSQLCorpus(t *testing.T) {
 // every acknowledged write exactly once.
 func TestSQLKill(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3, "--sqlite-enabled", "--snapshot-interval-secs", "1")
-	if _, err := c.Leader().exec(t, "CREATE TABLE t (w INTEGER, i INTEGER, at TEXT DEFAULT (datetime('now', 'localtime')), r INTEGER DEFAULT (random()))"); err != nil {
+	c := harness.StartProcesses(t, 3, "--sqlite-enabled", "--snapshot-interval-secs", "1")
+	if _, err := c.Leader().Exec(t, "CREATE TABLE t (w INTEGER, i INTEGER, at TEXT DEFAULT (datetime('now', 'localtime')), r INTEGER DEFAULT (random()))"); err != nil {
 		t.Fatal(err)
 	}
 	const writers = 6
@@ -142,8 +126,8 @@ func TestSQLKill(t *testing.T) {
 		answered[w] = map[int]bool{}
 		wg.Go(func() {
 			for i := 0; !stop.Load(); i++ {
-				node := c.nodes[(w+i)%len(c.nodes)]
-				if _, err := node.exec(t, "INSERT INTO t (w, i) VALUES (?, ?)", w, i); err == nil {
+				node := c.Nodes()[(w+i)%len(c.Nodes())]
+				if _, err := node.Exec(t, "INSERT INTO t (w, i) VALUES (?, ?)", w, i); err == nil {
 					answered[w][i] = true
 					writes.Add(1)
 				}
@@ -155,7 +139,7 @@ func TestSQLKill(t *testing.T) {
 		want := writes.Load() + 60
 		clienttest.WaitFor(t, "more writes", func() error {
 			if writes.Load() < want {
-				return errNotYet
+				return harness.ErrNotYet
 			}
 			return nil
 		})
@@ -171,8 +155,8 @@ func TestSQLKill(t *testing.T) {
 	more()
 	stop.Store(true)
 	wg.Wait()
-	for _, node := range c.nodes {
-		if got := node.query(t, "PRAGMA integrity_check", 0); got != `[{"integrity_check":"ok"}]` {
+	for _, node := range c.Nodes() {
+		if got := node.Query(t, "PRAGMA integrity_check", 0); got != `[{"integrity_check":"ok"}]` {
 			t.Errorf("%s: the integrity check failed: %s", node.ID, got)
 		}
 	}
@@ -180,7 +164,7 @@ func TestSQLKill(t *testing.T) {
 		var row []struct{ All string }
 		var there []int
 		sql := fmt.Sprintf("SELECT json_group_array(i ORDER BY i) AS 'all' FROM t WHERE w = %d", w)
-		if err := errors.Join(json.Unmarshal([]byte(c.nodes[w%3].query(t, sql, 0)), &row), json.Unmarshal([]byte(row[0].All), &there)); err != nil {
+		if err := errors.Join(json.Unmarshal([]byte(c.Nodes()[w%3].Query(t, sql, 0)), &row), json.Unmarshal([]byte(row[0].All), &there)); err != nil {
 			t.Fatal(err)
 		}
 		if once := slices.Compact(slices.Clone(there)); len(once) != len(there) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -25,7 +26,7 @@ type sqlAttempt struct {
 }
 
 // attemptSQL posts body in the background, with the given idempotency key unless that is empty.
-func (c *Client) attemptSQL(t *testing.T, path, key string, body any) *sqlAttempt {
+func attemptSQL(t *testing.T, c *harness.Client, path, key string, body any) *sqlAttempt {
 	a, keyed := &sqlAttempt{done: make(chan struct{})}, *c
 	if key != "" {
 		keyed.Header = http.Header{"Idempotency-Key": {key}}
@@ -48,14 +49,14 @@ func (a *sqlAttempt) succeeds(t *testing.T) openTx {
 }
 
 // attemptBegin begins an immediate transaction whose idle timeout outlasts the test.
-func (c *Client) attemptBegin(t *testing.T, key string) *sqlAttempt {
-	return c.attemptSQL(t, "/v1/sql/begin", key, map[string]any{"timeout_ms": 60_000})
+func attemptBegin(t *testing.T, c *harness.Client, key string) *sqlAttempt {
+	return attemptSQL(t, c, "/v1/sql/begin", key, map[string]any{"timeout_ms": 60_000})
 }
 
 // awaitQueue waits until m knows of n requests that wait for the write lock.
-func (m *Member) awaitQueue(n int) {
-	m.cluster.t.Helper()
-	m.cluster.wait("the queue for the write lock", func() error {
+func awaitQueue(m *harness.Member, n int) {
+	m.T().Helper()
+	m.WaitFor("the queue for the write lock", func() error {
 		if got := m.Node.SQL.Transactions().Waiting; got != n {
 			return fmt.Errorf("%d requests wait instead of %d", got, n)
 		}
@@ -64,8 +65,8 @@ func (m *Member) awaitQueue(n int) {
 }
 
 // startPatient starts three nodes whose leader does not take a member for dead just because the machine is busy.
-func startPatient(t *testing.T) *Cluster {
-	return Start(t, 3, Options{
+func startPatient(t *testing.T) *harness.Cluster {
+	return harness.Start(t, 3, harness.Options{
 		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
 		Hooks: func(_ string, h *node.Hooks) { h.ClaimTimeout = 2 * time.Second },
 	})
@@ -78,22 +79,22 @@ func TestOrphansAreWithdrawn(t *testing.T) {
 	c := startPatient(t)
 	leader, followers := c.Roles()
 	victim, other := followers[0], followers[1]
-	leader.sqlCall(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	leader.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
 	holder, deferred := beginSQL(t, victim.Client, "immediate"), beginSQL(t, victim.Client, "deferred")
 	insert := map[string]any{"transaction": deferred.id, "sql": "INSERT INTO t VALUES (3)"}
 	early, late := rand.Text(), rand.Text()
 
-	patient := victim.attemptBegin(t, "")
-	leader.awaitQueue(1)
-	firstWrite := victim.attemptSQL(t, "/v1/sql/exec", "", insert)
-	victim.attemptBegin(t, late)
-	victim.attemptBegin(t, early)
-	leader.awaitQueue(4)
-	earlyRetry := other.attemptBegin(t, early)
+	patient := attemptBegin(t, victim.Client, "")
+	awaitQueue(leader, 1)
+	firstWrite := attemptSQL(t, victim.Client, "/v1/sql/exec", "", insert)
+	attemptBegin(t, victim.Client, late)
+	attemptBegin(t, victim.Client, early)
+	awaitQueue(leader, 4)
+	earlyRetry := attemptBegin(t, other.Client, early)
 	victim.Pause()
-	leader.awaitQueue(1)
-	lateRetry := other.attemptBegin(t, late)
-	leader.awaitQueue(2)
+	awaitQueue(leader, 1)
+	lateRetry := attemptBegin(t, other.Client, late)
+	awaitQueue(leader, 2)
 
 	holder.want(other.Client, "commit", "", "200")
 	for i, retry := range []*sqlAttempt{earlyRetry, lateRetry} {
@@ -114,7 +115,7 @@ func TestOrphansAreWithdrawn(t *testing.T) {
 		deferred.want(leader.Client, "commit", "", "200")
 		patient.succeeds(t).want(leader.Client, "rollback", "", "200")
 	}
-	if got := leader.query(t, listRows, 0); got != `[{"l":"1,2,3"}]` {
+	if got := leader.Query(t, listRows, 0); got != `[{"l":"1,2,3"}]` {
 		t.Errorf("the table has %s", got)
 	}
 }
@@ -128,13 +129,13 @@ func TestClaimedRequestsKeepTheirPlace(t *testing.T) {
 	holder := beginSQL(t, leader.Client, "immediate")
 	var claimed []*sqlAttempt
 	for i := range 6 {
-		leader.attemptBegin(t, "")
-		claimed = append(claimed, followers[i%2].attemptBegin(t, ""))
-		followers[0].awaitQueue(2 * len(claimed))
+		attemptBegin(t, leader.Client, "")
+		claimed = append(claimed, attemptBegin(t, followers[i%2].Client, ""))
+		awaitQueue(followers[0], 2*len(claimed))
 	}
 	leader.Kill()
 	leader.Restart()
-	followers[0].awaitQueue(len(claimed))
+	awaitQueue(followers[0], len(claimed))
 	holder.want(followers[0].Client, "commit", "", "200")
 	for _, a := range claimed {
 		a.succeeds(t).want(followers[0].Client, "commit", "", "200")
@@ -145,7 +146,7 @@ func TestClaimedRequestsKeepTheirPlace(t *testing.T) {
 // another member uses up its timeout, and that they leave when one of the frozen member's own transactions does so.
 func TestSilentMemberKeepsItsPlace(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{
+	c := harness.Start(t, 3, harness.Options{
 		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
 		Hooks: func(_ string, h *node.Hooks) { h.MaxSilence, h.StaleAfter = time.Hour, time.Hour },
 	})
@@ -153,15 +154,15 @@ func TestSilentMemberKeepsItsPlace(t *testing.T) {
 	pausing := followers[0]
 	brief := map[string]any{"timeout_ms": 2000}
 	holder := beginSQL(t, leader.Client, "immediate")
-	leader.attemptSQL(t, "/v1/sql/begin", "", brief)
-	leader.awaitQueue(1)
-	first := pausing.attemptBegin(t, "")
-	leader.awaitQueue(2)
-	second := leader.attemptBegin(t, "")
-	leader.awaitQueue(3)
+	attemptSQL(t, leader.Client, "/v1/sql/begin", "", brief)
+	awaitQueue(leader, 1)
+	first := attemptBegin(t, pausing.Client, "")
+	awaitQueue(leader, 2)
+	second := attemptBegin(t, leader.Client, "")
+	awaitQueue(leader, 3)
 	pausing.Pause()
 	holder.want(leader.Client, "commit", "", "200")
-	leader.awaitQueue(1)
+	awaitQueue(leader, 1)
 	pausing.Resume()
 	select {
 	case <-first.done:
@@ -172,11 +173,11 @@ func TestSilentMemberKeepsItsPlace(t *testing.T) {
 
 	holder = second.succeeds(t)
 	for i := range 10 {
-		pausing.attemptSQL(t, "/v1/sql/begin", "", brief)
-		leader.awaitQueue(i + 1)
+		attemptSQL(t, pausing.Client, "/v1/sql/begin", "", brief)
+		awaitQueue(leader, i+1)
 	}
-	last := leader.attemptBegin(t, "")
-	leader.awaitQueue(11)
+	last := attemptBegin(t, leader.Client, "")
+	awaitQueue(leader, 11)
 	pausing.Pause()
 	holder.want(leader.Client, "commit", "", "200")
 	began := time.Now()
@@ -193,16 +194,16 @@ func TestOlderMemberKeepsItsRequests(t *testing.T) {
 	t.Parallel()
 	var format atomic.Uint64
 	format.Store(record.FormatClaims - 1)
-	c := startWithFormat(t, &format)
+	c := harness.StartWithFormat(t, &format)
 	leader, followers := c.Roles()
 	holder := beginSQL(t, leader.Client, "immediate")
-	brief := leader.attemptSQL(t, "/v1/sql/begin", "", map[string]any{"timeout_ms": 2000})
-	leader.awaitQueue(1)
-	waiting := followers[0].attemptBegin(t, "")
-	leader.awaitQueue(2)
+	brief := attemptSQL(t, leader.Client, "/v1/sql/begin", "", map[string]any{"timeout_ms": 2000})
+	awaitQueue(leader, 1)
+	waiting := attemptBegin(t, followers[0].Client, "")
+	awaitQueue(leader, 2)
 	followers[0].Pause()
 	holder.want(leader.Client, "commit", "", "200")
-	leader.awaitQueue(0)
+	awaitQueue(leader, 0)
 	brief.succeeds(t).want(leader.Client, "commit", "", "transaction_ended")
 	followers[0].Resume()
 	waiting.succeeds(t).want(leader.Client, "commit", "", "200")
@@ -214,24 +215,24 @@ type orphanage struct {
 	count   int
 	timeout time.Duration // the idle timeout of the transactions
 	victim  string        // "follower", "leader" or "non-voter"
-	send    func(t *testing.T, p *Process, timeout time.Duration)
-	fail    func(*Process)
+	send    func(t *testing.T, p *harness.Process, timeout time.Duration)
+	fail    func(*harness.Process)
 }
 
 // sendPipeline begins a transaction over libSQL, whose idle timeout is always the default.
-func sendPipeline(t *testing.T, p *Process, _ time.Duration) {
+func sendPipeline(t *testing.T, p *harness.Process, _ time.Duration) {
 	begin := map[string]any{"type": "execute", "stmt": map[string]any{"sql": "BEGIN IMMEDIATE"}}
-	p.attemptSQL(t, "/v2/pipeline", "", map[string]any{"requests": []any{begin}})
+	attemptSQL(t, p.Client, "/v2/pipeline", "", map[string]any{"requests": []any{begin}})
 }
 
-func sendBegin(t *testing.T, p *Process, timeout time.Duration) {
-	p.attemptSQL(t, "/v1/sql/begin", "", map[string]any{"timeout_ms": timeout.Milliseconds()})
+func sendBegin(t *testing.T, p *harness.Process, timeout time.Duration) {
+	attemptSQL(t, p.Client, "/v1/sql/begin", "", map[string]any{"timeout_ms": timeout.Milliseconds()})
 }
 
-func sendFirstWrite(t *testing.T, p *Process, timeout time.Duration) {
+func sendFirstWrite(t *testing.T, p *harness.Process, timeout time.Duration) {
 	body := map[string]any{"mode": "deferred", "timeout_ms": timeout.Milliseconds()}
-	tx := p.attemptSQL(t, "/v1/sql/begin", "", body).succeeds(t)
-	p.attemptSQL(t, "/v1/sql/exec", "", map[string]any{"transaction": tx.id, "sql": "INSERT INTO t VALUES (0)"})
+	tx := attemptSQL(t, p.Client, "/v1/sql/begin", "", body).succeeds(t)
+	attemptSQL(t, p.Client, "/v1/sql/exec", "", map[string]any{"transaction": tx.id, "sql": "INSERT INTO t VALUES (0)"})
 }
 
 // TestPauseAfterOrphans checks that the transactions of a dead process delay a write by at most one idle timeout and
@@ -241,9 +242,9 @@ func TestPauseAfterOrphans(t *testing.T) {
 		t.Skip("needs -orphan-pauses")
 	}
 	const usual = node.DefaultSQLTimeout
-	kill := (*Process).Kill
-	freeze := func(p *Process) { p.Signal(syscall.SIGSTOP) }
-	restart := func(p *Process) { p.Kill(); p.Start() }
+	kill := (*harness.Process).Kill
+	freeze := func(p *harness.Process) { p.Signal(syscall.SIGSTOP) }
+	restart := func(p *harness.Process) { p.Kill(); p.Start() }
 	for _, o := range []orphanage{
 		{"libSQL on a killed follower", 12, usual, "follower", sendPipeline, kill},
 		{"libSQL on a killed follower", 200, usual, "follower", sendPipeline, kill},
@@ -266,30 +267,30 @@ func TestPauseAfterOrphans(t *testing.T) {
 }
 
 func (o orphanage) measure(t *testing.T) {
-	c := StartProcesses(t, 3, "--sqlite-enabled")
+	c := harness.StartProcesses(t, 3, "--sqlite-enabled")
 	leader, followers := c.Roles()
 	victim, writer := followers[0], leader
 	switch o.victim {
 	case "leader":
 		victim, writer = leader, followers[0]
 	case "non-voter":
-		leader.command("cluster", "add", victim.ID, victim.peer, "--non-voter", "--endpoints", leader.URL)
+		leader.Run("cluster", "add", victim.ID, victim.Peer(), "--non-voter", "--endpoints", leader.URL)
 	}
-	writer.sqlCall(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	writer.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
 	holder := beginSQL(t, victim.Client, "immediate")
 	for range o.count {
 		o.send(t, victim, o.timeout)
 	}
 	clienttest.WaitFor(t, "the transactions to wait", func() error {
-		if metricValue(t, writer, "kissvdb_sql_writes_waiting") < float64(o.count) {
-			return errNotYet
+		if harness.MetricValue(t, writer, "kissvdb_sql_writes_waiting") < float64(o.count) {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
 	died := time.Now()
 	o.fail(victim)
 	holder.want(writer.Client, "commit", "", "200")
-	_, err := writer.exec(t, "INSERT INTO t VALUES (1)")
+	_, err := writer.Exec(t, "INSERT INTO t VALUES (1)")
 	pause := time.Since(died).Round(10 * time.Millisecond)
 	t.Logf("SQL writes have paused for %v", pause)
 	if limit := o.timeout + 2*time.Second; err != nil || pause > limit {

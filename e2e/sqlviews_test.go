@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -38,14 +39,14 @@ const (
 
 // compilingCluster is a cluster with a client of its leader.
 type compilingCluster struct {
-	*Processes
+	*harness.Processes
 	t  *testing.T
 	db *client.Client
 }
 
 func (c compilingCluster) script(sql string) {
 	c.t.Helper()
-	if _, err := c.db.Script(requestContext(c.t), sql, nil); err != nil {
+	if _, err := c.db.Script(harness.RequestContext(c.t), sql, nil); err != nil {
 		c.t.Fatalf("%s: %v", sql, err)
 	}
 }
@@ -53,7 +54,7 @@ func (c compilingCluster) script(sql string) {
 // queryAlone runs a query on the leader's writing connection, in a transaction that it then rolls back.
 func (c compilingCluster) queryAlone(write, query string, want error) {
 	c.t.Helper()
-	ctx := requestContext(c.t)
+	ctx := harness.RequestContext(c.t)
 	tx, err := c.db.Begin(ctx, client.SQLTxOptions{})
 	if err != nil {
 		c.t.Fatal(err)
@@ -68,11 +69,11 @@ func (c compilingCluster) queryAlone(write, query string, want error) {
 }
 
 func (c compilingCluster) restartFollower() {
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	if p == c.Leader() {
-		p = c.nodes[1]
+		p = c.Nodes()[1]
 	}
-	p.stop()
+	p.Stop()
 	p.Start()
 	c.WaitReady()
 }
@@ -103,7 +104,7 @@ func TestCompilingChangesNoWrite(t *testing.T) {
 			c.script(createAddresses)
 			c.script("UPDATE addresses SET zip = 2")
 			c.script(retypeAddresses)
-			if got := c.Leader().query(c.t, "SELECT zip FROM places", c.db.Offset()); got != `[{"zip":"02134"}]` {
+			if got := c.Leader().Query(c.t, "SELECT zip FROM places", c.db.Offset()); got != `[{"zip":"02134"}]` {
 				c.t.Errorf("the table holds %s", got)
 			}
 		},
@@ -111,7 +112,7 @@ func TestCompilingChangesNoWrite(t *testing.T) {
 		"index as a query": indexAlone("CREATE INDEX i ON few(a)", client.ErrInvalidArgument),
 		"refused index": func(c compilingCluster) {
 			c.script(createPairs)
-			if _, err := c.db.Script(requestContext(c.t), "SELECT 1; CREATE INDEX i ON few(raise(IGNORE))", nil); err == nil {
+			if _, err := c.db.Script(harness.RequestContext(c.t), "SELECT 1; CREATE INDEX i ON few(raise(IGNORE))", nil); err == nil {
 				c.t.Error("an invalid index was created")
 			}
 			c.restartFollower()
@@ -121,8 +122,8 @@ func TestCompilingChangesNoWrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			backup := t.TempDir() + "/"
-			c := compilingCluster{Processes: StartProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup), t: t}
-			awaitFullBackup(t, backup)
+			c := compilingCluster{Processes: harness.StartProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup), t: t}
+			harness.WaitFullBackup(t, backup)
 			var err error
 			if c.db, err = client.Open(client.Config{Endpoints: []string{c.Leader().URL}}); err != nil {
 				t.Fatal(err)
@@ -130,10 +131,10 @@ func TestCompilingChangesNoWrite(t *testing.T) {
 			defer c.db.Close()
 			history(c)
 			leader := c.Leader()
-			output(t, exec.Command(leader.args[0], "verify", "--endpoints", leader.URL))
-			c.checkNeverRebuilt(t)
-			leader.stop() // The leader completes the backup when it stops.
-			output(t, exec.Command(leader.args[0], "restore", backup, "--to", fmt.Sprint(c.db.Offset()), "--data-dir", t.TempDir()))
+			harness.Output(t, exec.Command(leader.Program(), "verify", "--endpoints", leader.URL))
+			c.CheckNeverRebuilt(t)
+			leader.Stop() // The leader completes the backup when it stops.
+			harness.Output(t, exec.Command(leader.Program(), "restore", backup, "--to", fmt.Sprint(c.db.Offset()), "--data-dir", t.TempDir()))
 		})
 	}
 }

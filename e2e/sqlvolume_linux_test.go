@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 )
 
 // newSQLVolumeCluster starts nodes with large disks, whose SQL databases are on volumes of the given sizes in MiB.
@@ -15,8 +18,8 @@ import (
 func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
 	c := configureSQLVolumes(t, sizes...)
 	c.start()
-	if first := c.nodes[0]; c.Leader() != first {
-		first.command("cluster", "lead", first.ID, "--endpoints", first.URL)
+	if first := c.Nodes()[0]; c.Leader() != first {
+		first.Run("cluster", "lead", first.ID, "--endpoints", first.URL)
 	}
 	return c
 }
@@ -24,7 +27,7 @@ func newSQLVolumeCluster(t *testing.T, sizes ...uint64) *diskCluster {
 // configureSQLVolumes is like newSQLVolumeCluster, but does not start the nodes.
 func configureSQLVolumes(t *testing.T, sizes ...uint64) *diskCluster {
 	c := newTmpfsCluster(t, len(sizes), 4096)
-	for i, p := range c.nodes {
+	for i, p := range c.Nodes() {
 		dir := sqlVolumeOf(p)
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
@@ -33,27 +36,27 @@ func configureSQLVolumes(t *testing.T, sizes ...uint64) *diskCluster {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
-		p.environ = []string{"SQLITE_DB_PATH=" + filepath.Join(dir, "sql.db"), "RAFT_LOG_MAX_BYTES=16777216"}
+		p.SetEnv("SQLITE_DB_PATH="+filepath.Join(dir, "sql.db"), "RAFT_LOG_MAX_BYTES=16777216")
 	}
 	return c
 }
 
-func sqlVolumeOf(p *Process) string { return p.Dir + "-sql" }
+func sqlVolumeOf(p *harness.Process) string { return p.Dir + "-sql" }
 
-func sqlCopyOf(p *Process) string { return filepath.Join(p.Dir, "raft/snapshots/sqlcopy.tmp") }
+func sqlCopyOf(p *harness.Process) string { return filepath.Join(p.Dir, "raft/snapshots/sqlcopy.tmp") }
 
 // fillSQLVolume creates a file that takes all free space on the SQL volume of p, which must be below 100 MiB.
-func fillSQLVolume(p *Process) (file string) {
+func fillSQLVolume(p *harness.Process) (file string) {
 	file = filepath.Join(sqlVolumeOf(p), "other")
 	if err := os.WriteFile(file, make([]byte, 100<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
-		p.t.Fatalf("the volume is not full: %v", err)
+		p.T().Fatalf("the volume is not full: %v", err)
 	}
 	return file
 }
 
 // awaitRows extends s to the given number of MiB, and repeats the writes that are refused.
 func (c *diskCluster) awaitRows(s *bulkSet, mib int) {
-	c.t.Helper()
+	c.T().Helper()
 	for s.mib() < mib {
 		c.within(c.patience/3, "room for rows", func() error { return c.extend(s, bulkBatch/4) })
 	}
@@ -66,7 +69,7 @@ func TestDiskOfSQLFills(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, size := newSQLVolumeCluster(t, sizes...), int(sizes[len(sizes)-1])
-			p := c.nodes[len(sizes)-1]
+			p := c.Nodes()[len(sizes)-1]
 			first, second := bulkRows("first"), bulkRows("second")
 			c.load(first, size/2)
 			for range 3 {
@@ -92,7 +95,7 @@ func TestDiskOfSQLFills(t *testing.T) {
 // TestDiskOfSQLIsTaken checks that a node serves keys while other files take all space on its SQL volume.
 func TestDiskOfSQLIsTaken(t *testing.T) {
 	c, rows := newSQLVolumeCluster(t, 64), bulkRows("rows")
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	c.load(rows, 8)
 	other := fillSQLVolume(p)
 	for range 2 {
@@ -112,8 +115,8 @@ func TestDiskOfSQLOnOneNode(t *testing.T) {
 	for _, variant := range []string{"entries", "snapshot"} {
 		t.Run(variant, func(t *testing.T) {
 			c, rows := newSQLVolumeCluster(t, 32, 256, 256), bulkRows("rows")
-			small := c.nodes[0]
-			c.target = c.nodes[1]
+			small := c.Nodes()[0]
+			c.target = c.Nodes()[1]
 			c.load(rows, 4)
 			if variant == "snapshot" {
 				c.kill(small)
@@ -140,29 +143,29 @@ func TestDiskOfSQLOnOneNode(t *testing.T) {
 // where release 0.6.0 had none.
 func TestDiskOfSQLWithoutCopy(t *testing.T) {
 	c, rows := newSQLVolumeCluster(t, 128), bulkRows("rows")
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	c.load(rows, 40)
 	c.backUp(p, nil)
 	c.overwrite(rows, 8)
 	const digest = "SELECT count(*), sum(id * unicode(hex(substr(b, 1, 1)))) FROM rows"
-	want := p.query(t, digest, 0)
+	want := p.Query(t, digest, 0)
 	c.kill(p)
 	if err := os.RemoveAll(sqlCopyOf(p)); err != nil {
 		t.Fatal(err)
 	}
-	before := p.diskUsed()
+	before := diskUsed(p)
 	c.start()
-	if copied, _ := os.ReadDir(sqlCopyOf(p)); len(copied) < 5 || p.diskUsed() > before+20 {
-		t.Errorf("the copy has %d files, and the disk use went from %d to %d MiB", len(copied), before, p.diskUsed())
+	if copied, _ := os.ReadDir(sqlCopyOf(p)); len(copied) < 5 || diskUsed(p) > before+20 {
+		t.Errorf("the copy has %d files, and the disk use went from %d to %d MiB", len(copied), before, diskUsed(p))
 	}
 	// The next snapshot must also have the rows that the previous one lacked.
 	c.backUp(p, nil)
-	p.stop()
+	p.Stop()
 	if err := os.Remove(filepath.Join(sqlVolumeOf(p), "sql.db")); err != nil {
 		t.Fatal(err)
 	}
 	c.start()
-	if got := p.query(t, digest, 0); got != want {
+	if got := p.Query(t, digest, 0); got != want {
 		t.Errorf("the restored table has the digest %s, want %s", got, want)
 	}
 }
@@ -170,11 +173,11 @@ func TestDiskOfSQLWithoutCopy(t *testing.T) {
 // TestDiskOfSQLHasRoomAgain checks that a node that could not restore its database keeps its data once there is room.
 func TestDiskOfSQLHasRoomAgain(t *testing.T) {
 	c := newSQLVolumeCluster(t, 64, 64, 64)
-	p := c.nodes[2]
+	p := c.Nodes()[2]
 	c.load(bulkRows("rows"), 8)
 	c.awaitEqual()
 	c.backUp(p, nil)
-	p.stop()
+	p.Stop()
 	if err := os.Remove(filepath.Join(sqlVolumeOf(p), "sql.db")); err != nil {
 		t.Fatal(err)
 	}
@@ -195,13 +198,13 @@ func TestDiskOfSQLHasRoomAgain(t *testing.T) {
 // mount of the same disk, as two volumes of a container usually are.
 func TestDiskOfSQLIsShared(t *testing.T) {
 	c := newTmpfsCluster(t, 1, 320)
-	p := c.nodes[0]
+	p := c.Nodes()[0]
 	dir := filepath.Join(p.Dir, "mounted")
 	if err := errors.Join(os.Mkdir(dir, 0o700), unix.Mount(dir, dir, "", unix.MS_BIND, "")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
-	p.environ = []string{"SQLITE_DB_PATH=" + filepath.Join(dir, "sql.db")}
+	p.SetEnv("SQLITE_DB_PATH=" + filepath.Join(dir, "sql.db"))
 	c.start()
 	c.load(bulkRows("rows"), 2)
 	const query = `WITH pairs AS MATERIALIZED (SELECT x.b FROM rows x, rows y WHERE y.id < 64)
@@ -218,14 +221,14 @@ func TestDiskOfSQLIsShared(t *testing.T) {
 // TestDiskOfSQLRollsBack checks that release 0.6.0 frees the copy that it does not use. It also needs -release.
 func TestDiskOfSQLRollsBack(t *testing.T) {
 	c, rows := configureSQLVolumes(t, 128, 128, 128), bulkRows("rows")
-	p, before := c.nodes[0], buildCommit(t, "fb9f638")
-	c.nodes[2].args[0] = before.program() // A node can be rolled back only while a member runs the old version.
+	p, before := c.Nodes()[0], release.BuildCommit(t, "fb9f638")
+	c.Nodes()[2].SetProgram(before.Program()) // A node can be rolled back only while a member runs the old version.
 	c.start()
-	for i, next := range []tree{before, {bin: buildDir()}, before} {
+	for i, next := range []release.Tree{before, release.Current(t), before} {
 		c.load(rows, 8*(i+1))
 		c.awaitEqual()
-		p.command("backup", "verify", c.backUp(p, nil))
-		c.replace(p, next)
+		p.Run("backup", "verify", c.backUp(p, nil))
+		c.Replace(p, next.Program())
 		if _, err := os.Stat(sqlCopyOf(p)); (err == nil) == (next == before) {
 			t.Errorf("the copy after change %d of the version: %v", i+1, err)
 		}

@@ -16,112 +16,48 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// quicklyStale makes nodes stale after one second instead of ten.
-func quicklyStale(_ string, h *node.Hooks) { h.StaleAfter = time.Second }
-
-// rawResponse is a response with its whole body. The body of a stream ends where it has broken off.
-type rawResponse struct {
-	*http.Response
-	text string
-}
-
-// open sends a request and returns once the response header has arrived. header holds pairs of names and values.
-func (m *Member) open(method, path, body string, header ...string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(m.cluster.ctx(), method, m.URL+path, strings.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	for i := 0; i < len(header); i += 2 {
-		req.Header.Set(header[i], header[i+1])
-	}
-	return m.HTTP.Do(req)
-}
-
-// exchange is like open, but also reads the body.
-func (m *Member) exchange(method, path, body string, header ...string) rawResponse {
-	m.cluster.t.Helper()
-	res, err := m.open(method, path, body, header...)
-	m.cluster.must(err)
-	defer res.Body.Close()
-	text, _ := io.ReadAll(res.Body)
-	if res.Request.Context().Err() != nil {
-		m.cluster.t.Fatalf("the response to %s has not ended: %q", path, text)
-	}
-	return rawResponse{res, string(text)}
-}
-
-// succeed is like exchange, but fails the test unless the status is 200.
-func (m *Member) succeed(method, path, body string, header ...string) rawResponse {
-	m.cluster.t.Helper()
-	res := m.exchange(method, path, body, header...)
-	if res.StatusCode != http.StatusOK {
-		m.cluster.t.Fatalf("%s %s on %s: %d %s", method, path, m.ID, res.StatusCode, res.text)
-	}
-	return res
-}
-
-func (m *Member) waitStale(stale bool) {
-	m.cluster.t.Helper()
-	clienttest.WaitFor(m.cluster.t, fmt.Sprintf("stale=%v on %s", stale, m.ID), func() error {
-		if value := m.succeed("GET", "/v1/health", "").Header.Get("Kiss-Stale"); (value != "") != stale {
-			return fmt.Errorf("Kiss-Stale is %q", value)
-		}
-		return nil
-	})
-}
-
-// cutOffFollower partitions a follower after it has applied all writes, and waits until it is stale.
-func (c *Cluster) cutOffFollower() (leader, stale *Member) {
-	c.t.Helper()
-	leader, followers := c.Roles()
-	c.WaitApplied(leader.Node.Offset())
-	c.Partition(followers[0])
-	followers[0].waitStale(true)
-	return leader, followers[0]
-}
-
 func TestStaleResponses(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Hooks: quicklyStale, Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
-	c.Leader().succeed("PUT", "/v1/state/k", `{"value":"old"}`)
-	leader, stale := c.cutOffFollower()
-	leader.succeed("PUT", "/v1/state/k", `{"value":"new"}`)
+	c := harness.Start(t, 3, harness.Options{Hooks: harness.QuicklyStale, Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+	c.Leader().Succeed("PUT", "/v1/state/k", `{"value":"old"}`)
+	leader, stale := c.CutOffFollower()
+	leader.Succeed("PUT", "/v1/state/k", `{"value":"new"}`)
 
-	res := stale.succeed("GET", "/v1/state/k", "", "Kiss-Max-Stale", "3600000")
-	if ms, _ := strconv.Atoi(res.Header.Get("Kiss-Stale")); ms < 1000 || ms > 3600000 || !strings.Contains(res.text, "old") {
-		t.Errorf("a local read returned %s with Kiss-Stale %d", res.text, ms)
+	res := stale.Succeed("GET", "/v1/state/k", "", "Kiss-Max-Stale", "3600000")
+	if ms, _ := strconv.Atoi(res.Header.Get("Kiss-Stale")); ms < 1000 || ms > 3600000 || !strings.Contains(res.Text, "old") {
+		t.Errorf("a local read returned %s with Kiss-Stale %d", res.Text, ms)
 	}
 	for _, r := range [][3]string{
 		{"GET", "/v1/state/k"}, {"PUT", "/v1/state/k", `{"value":"refused"}`}, {"POST", "/v1/doc/c/find", `{}`},
 		{"POST", "/v1/sql/query", `{"sql":"SELECT 1"}`}, {"POST", "/v1/sql/begin", `{}`}, {"GET", "/v1/vector"},
 	} {
-		res := stale.exchange(r[0], r[1], r[2], "Kiss-Max-Stale", "0")
-		if res.StatusCode != 503 || !strings.Contains(res.text, "Kiss-Max-Stale") || res.Header.Get("Kiss-Stale") == "" {
-			t.Errorf("%v: %d %s, Kiss-Stale %q", r, res.StatusCode, res.text, res.Header.Get("Kiss-Stale"))
+		res := stale.Exchange(r[0], r[1], r[2], "Kiss-Max-Stale", "0")
+		if res.StatusCode != 503 || !strings.Contains(res.Text, "Kiss-Max-Stale") || res.Header.Get("Kiss-Stale") == "" {
+			t.Errorf("%v: %d %s, Kiss-Stale %q", r, res.StatusCode, res.Text, res.Header.Get("Kiss-Stale"))
 		}
 	}
-	if res := stale.exchange("GET", "/v1/state/k", "", "Kiss-Max-Stale", "10s"); res.StatusCode != 400 {
-		t.Errorf("a bound that is not a number: %d %s", res.StatusCode, res.text)
+	if res := stale.Exchange("GET", "/v1/state/k", "", "Kiss-Max-Stale", "10s"); res.StatusCode != 400 {
+		t.Errorf("a bound that is not a number: %d %s", res.StatusCode, res.Text)
 	}
 	for path, want := range map[string]string{
 		"/v1/health": "ok", "/livez": "ok", "/v1/backup": "", "/v1/stream": `"old"`,
 		"/v1/metrics": `kissvdb_warning{check="stale"} 1`, "/v1/cluster": `"stale_ms":`,
 	} {
-		res := stale.succeed("GET", path, "", "Kiss-Max-Stale", "0")
-		if !strings.Contains(res.text, want) || res.Header.Get("Kiss-Stale") == "" {
-			t.Errorf("%s returned %.300q with Kiss-Stale %q", path, res.text, res.Header.Get("Kiss-Stale"))
+		res := stale.Succeed("GET", path, "", "Kiss-Max-Stale", "0")
+		if !strings.Contains(res.Text, want) || res.Header.Get("Kiss-Stale") == "" {
+			t.Errorf("%s returned %.300q with Kiss-Stale %q", path, res.Text, res.Header.Get("Kiss-Stale"))
 		}
 	}
 
 	c.Heal(stale)
-	stale.waitStale(false)
-	if res := stale.succeed("GET", "/v1/state/k?consistency=linearizable", ""); !strings.Contains(res.text, "new") {
-		t.Errorf("after the partition, the key is %s", res.text)
+	stale.WaitStale(false)
+	if res := stale.Succeed("GET", "/v1/state/k?consistency=linearizable", ""); !strings.Contains(res.Text, "new") {
+		t.Errorf("after the partition, the key is %s", res.Text)
 	}
 }
 
@@ -129,29 +65,29 @@ func TestStaleResponses(t *testing.T) {
 // clients where the other members are.
 func TestStaleAfterRestart(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Hooks: quicklyStale, Node: func(cfg *node.Config) { cfg.Priority = 7 }})
+	c := harness.Start(t, 3, harness.Options{Hooks: harness.QuicklyStale, Node: func(cfg *node.Config) { cfg.Priority = 7 }})
 	_, followers := c.Roles()
 	m := followers[0]
-	clienttest.WaitFor(t, "the saved contacts", func() error { return m.hasSavedContacts(len(c.members) - 1) })
+	clienttest.WaitFor(t, "the saved contacts", func() error { return hasSavedContacts(m, len(c.Members())-1) })
 	c.Partition(m)
 	m.Stop()
 	m.Restart()
-	res := m.exchange("GET", "/v1/state/k", "", "Kiss-Max-Stale", "18446744073709551615")
+	res := m.Exchange("GET", "/v1/state/k", "", "Kiss-Max-Stale", "18446744073709551615")
 	if res.StatusCode != 503 || res.Header.Get("Kiss-Stale") != "1000000000000" {
-		t.Errorf("%d %s, Kiss-Stale %q", res.StatusCode, res.text, res.Header.Get("Kiss-Stale"))
+		t.Errorf("%d %s, Kiss-Stale %q", res.StatusCode, res.Text, res.Header.Get("Kiss-Stale"))
 	}
-	view := m.succeed("GET", "/v1/cluster", "").text
-	if strings.Count(view, `"priority":7`) != len(c.members) {
+	view := m.Succeed("GET", "/v1/cluster", "").Text
+	if strings.Count(view, `"priority":7`) != len(c.Members()) {
 		t.Errorf("a priority is missing from %s", view)
 	}
-	for _, other := range c.members {
+	for _, other := range c.Members() {
 		if !strings.Contains(view, `"url":"`+other.URL+`"`) {
 			t.Errorf("the URL of %s is missing from %s", other.ID, view)
 		}
 	}
 }
 
-func (m *Member) hasSavedContacts(want int) error {
+func hasSavedContacts(m *harness.Member, want int) error {
 	saved, err := os.ReadFile(filepath.Join(m.Config.Dir, "CONTACTS"))
 	if err == nil && strings.Count(string(saved), `"url":`) != want {
 		return fmt.Errorf("the file holds %s", saved)
@@ -164,24 +100,24 @@ func TestStaleNodeHidesExpiredItems(t *testing.T) {
 	var skipped [3]atomic.Int64 // how far the clock of each node has jumped
 	index := func(id string) int { return int(id[1] - '1') }
 	began := time.Now()
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
-		quicklyStale(id, h)
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
+		harness.QuicklyStale(id, h)
 		h.Steady = func() time.Duration { return time.Since(began) + time.Duration(skipped[index(id)].Load()) }
 	}})
 	leader := c.Leader()
-	leader.succeed("POST", "/v1/vector/v", `{"dim":2,"metric":"cosine"}`)
+	leader.Succeed("POST", "/v1/vector/v", `{"dim":2,"metric":"cosine"}`)
 	for id, ttl := range map[string]int{"brief": 3600_000, "lasting": 36000_000} {
-		leader.succeed("PUT", fmt.Sprintf("/v1/state/%s?ttl_ms=%d", id, ttl), `{"value":1}`)
-		leader.succeed("PUT", fmt.Sprintf("/v1/doc/c/%s?ttl_ms=%d", id, ttl), `{"text":"word"}`)
-		leader.succeed("POST", "/v1/vector/v/upsert", fmt.Sprintf(`{"id":%q,"vector":[1,0],"ttl_ms":%d}`, id, ttl))
+		leader.Succeed("PUT", fmt.Sprintf("/v1/state/%s?ttl_ms=%d", id, ttl), `{"value":1}`)
+		leader.Succeed("PUT", fmt.Sprintf("/v1/doc/c/%s?ttl_ms=%d", id, ttl), `{"text":"word"}`)
+		leader.Succeed("POST", "/v1/vector/v/upsert", fmt.Sprintf(`{"id":%q,"vector":[1,0],"ttl_ms":%d}`, id, ttl))
 	}
-	_, stale := c.cutOffFollower()
+	_, stale := c.CutOffFollower()
 	skipped[index(stale.ID)].Store(int64(2 * time.Hour))
 	defer stale.Stop() // Its clock would otherwise reach the other nodes.
 
 	for _, path := range []string{"/v1/state/brief", "/v1/doc/c/brief", "/v1/vector/v/get?id=brief"} {
-		if res := stale.exchange("GET", path, ""); res.StatusCode != http.StatusNotFound {
-			t.Errorf("%s: %d %s", path, res.StatusCode, res.text)
+		if res := stale.Exchange("GET", path, ""); res.StatusCode != http.StatusNotFound {
+			t.Errorf("%s: %d %s", path, res.StatusCode, res.Text)
 		}
 	}
 	for _, r := range [][3]string{
@@ -191,27 +127,27 @@ func TestStaleNodeHidesExpiredItems(t *testing.T) {
 		{"GET", "/v1/vector/v/list"}, {"POST", "/v1/vector/v/find", `{}`},
 		{"POST", "/v1/vector/v/search", `{"vector":[1,0],"k":5}`},
 	} {
-		if text := stale.succeed(r[0], r[1], r[2]).text; strings.Contains(text, "brief") || !strings.Contains(text, "lasting") {
+		if text := stale.Succeed(r[0], r[1], r[2]).Text; strings.Contains(text, "brief") || !strings.Contains(text, "lasting") {
 			t.Errorf("%v returned %s", r, text)
 		}
 	}
-	if _, _, err := stale.Node.Vectors.Get(c.ctx(), "v", "brief", node.Read{Continues: true}); err != nil {
+	if _, _, err := stale.Node.Vectors.Get(c.Context(), "v", "brief", node.Read{Continues: true}); err != nil {
 		t.Errorf("a list that began before the node was stale would omit a point: %v", err)
 	}
-	if view := stale.succeed("GET", "/v1/stream?snapshot=1", "").text; strings.Count(view, "brief") < 3 {
+	if view := stale.Succeed("GET", "/v1/stream?snapshot=1", "").Text; strings.Count(view, "brief") < 3 {
 		t.Errorf("a live view lacks items that may have been renewed: %s", view)
 	}
 }
 
 func TestStreamsLeaveStaleNode(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Hooks: quicklyStale})
+	c := harness.Start(t, 3, harness.Options{Hooks: harness.QuicklyStale})
 	leader, followers := c.Roles()
-	leader.succeed("PUT", "/v1/doc/c/first", `{}`)
-	before, err := followers[0].open("GET", "/v1/stream?progress=1", "")
-	c.must(err)
+	leader.Succeed("PUT", "/v1/doc/c/first", `{}`)
+	before, err := followers[0].Open("GET", "/v1/stream?progress=1", "")
+	c.Must(err)
 	defer before.Body.Close()
-	_, stale := c.cutOffFollower()
+	_, stale := c.CutOffFollower()
 	if text, err := io.ReadAll(before.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("a stream that was open before ended with %v: %s", err, text)
 	}
@@ -225,7 +161,7 @@ func TestStreamsLeaveStaleNode(t *testing.T) {
 	} {
 		streams.Go(func() {
 			began := time.Now()
-			res, err := stale.open("GET", "/v1/stream?"+query, "")
+			res, err := stale.Open("GET", "/v1/stream?"+query, "")
 			if err != nil {
 				t.Error(err)
 				return
@@ -247,7 +183,7 @@ func TestStreamsLeaveStaleNode(t *testing.T) {
 func TestStreamNowOnNodeThatIsBehind(t *testing.T) {
 	t.Parallel()
 	var gates sync.Map // maps the id of a node to a channel that its apply waits for
-	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
 		h.Failpoint = func(p failpoint.Point) error {
 			if gate, ok := gates.Load(id); ok && p.Name == failpoint.BeforeApply {
 				<-gate.(chan struct{})
@@ -268,20 +204,20 @@ func TestStreamNowOnNodeThatIsBehind(t *testing.T) {
 		if query == "" {
 			m.Restart()
 		}
-		written := leader.succeed("PUT", "/v1/state/k", `{"value":1}`).Header.Get("Kiss-Offset")
+		written := leader.Succeed("PUT", "/v1/state/k", `{"value":1}`).Header.Get("Kiss-Offset")
 		path := "/v1/stream?since=now" + query
-		if res, err := m.open("GET", path+"&wait_ms=50", ""); err != nil || res.StatusCode != 503 {
+		if res, err := m.Open("GET", path+"&wait_ms=50", ""); err != nil || res.StatusCode != 503 {
 			t.Fatalf("%s on a node that is behind: %v, %v", path, res, err)
 		} else {
 			res.Body.Close()
 		}
-		if res, err := m.open("GET", path+"&wait_ms=50", "", "Accept", "text/event-stream"); err == nil {
+		if res, err := m.Open("GET", path+"&wait_ms=50", "", "Accept", "text/event-stream"); err == nil {
 			res.Body.Close()
 			t.Fatalf("%s: an EventSource got status %d", path, res.StatusCode)
 		}
 		release()
-		res, err := m.open("GET", path+"&wait_ms=60000", "")
-		c.must(err)
+		res, err := m.Open("GET", path+"&wait_ms=60000", "")
+		c.Must(err)
 		first, _ := bufio.NewReader(res.Body).ReadString('\n')
 		res.Body.Close()
 		if res.Header.Get("Kiss-Offset") != written || first != "id: "+written+"\n" {
@@ -292,21 +228,21 @@ func TestStreamNowOnNodeThatIsBehind(t *testing.T) {
 
 func TestRemovedNodeDropsEventSource(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	leader, followers := c.Roles()
 	m := followers[0]
-	leader.succeed("DELETE", "/v1/cluster/members/"+m.ID, "")
-	m.removed = true
+	leader.Succeed("DELETE", "/v1/cluster/members/"+m.ID, "")
+	m.SetRemoved(true)
 	clienttest.WaitFor(t, "the node to learn of its removal", func() error {
 		if m.Node.Members.Membership().Err() == nil {
 			return errors.New("it is still a member")
 		}
 		return nil
 	})
-	if res := m.exchange("GET", "/v1/stream", ""); res.StatusCode != 503 {
-		t.Errorf("a program got %d %s", res.StatusCode, res.text)
+	if res := m.Exchange("GET", "/v1/stream", ""); res.StatusCode != 503 {
+		t.Errorf("a program got %d %s", res.StatusCode, res.Text)
 	}
-	if res, err := m.open("GET", "/v1/stream", "", "Accept", "text/event-stream"); err == nil {
+	if res, err := m.Open("GET", "/v1/stream", "", "Accept", "text/event-stream"); err == nil {
 		res.Body.Close()
 		t.Errorf("an EventSource got status %d", res.StatusCode)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
@@ -21,7 +22,7 @@ func TestStallingDisks(t *testing.T) {
 	t.Parallel()
 	const period, stall = 2 * time.Second, 700 * time.Millisecond
 	var stalling atomic.Bool
-	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {
+	c := harness.Start(t, 3, harness.Options{Hooks: func(_ string, h *node.Hooks) {
 		// Use the production default.
 		h.Heartbeat = 0
 		h.Failpoint = func(p failpoint.Point) error {
@@ -32,11 +33,11 @@ func TestStallingDisks(t *testing.T) {
 			return nil
 		}
 	}})
-	var clients []*Client
+	var clients []*harness.Client
 	for _, m := range c.Running() {
 		clients = append(clients, m.Client)
 	}
-	inOneTerm(t, clients[0], func() error {
+	harness.InOneTerm(t, clients[0], func() error {
 		stalling.Store(true)
 		defer stalling.Store(false)
 		l := startLoad(clients, stall/10)
@@ -55,7 +56,7 @@ func TestStallingDisks(t *testing.T) {
 
 // BenchmarkSlowDisks measures the puts of one client while every append to the Raft log is delayed by 5 ms.
 func BenchmarkSlowDisks(b *testing.B) {
-	c := Start(b, 3, Options{Hooks: func(_ string, h *node.Hooks) {
+	c := harness.Start(b, 3, harness.Options{Hooks: func(_ string, h *node.Hooks) {
 		h.Failpoint = func(p failpoint.Point) error {
 			if p.Name == failpoint.BeforeAppend {
 				<-time.After(5 * time.Millisecond)

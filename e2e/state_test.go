@@ -6,51 +6,25 @@ import (
 	"net/http"
 	"net/url"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
-// set writes a value through m, retrying until it is accepted, and returns the offset. The write must be
-// safe to apply twice.
-func (m *Member) set(key, value string) uint64 {
-	m.cluster.t.Helper()
-	var offset uint64
-	m.cluster.wait("a write through "+m.ID, func() (err error) {
-		_, offset, err = m.Set(m.cluster.ctx(), key, value)
-		return err
-	})
-	return offset
-}
-
-// atLeast returns a query string that makes a read wait until the node has applied offset, with a longer
-// timeout than the default.
-func atLeast(offset uint64) string { return fmt.Sprintf("min_offset=%d&wait_ms=30000", offset) }
-
-// expect checks that key has the given value on m, once m has applied offset.
-func (m *Member) expect(key, value string, offset uint64) {
-	m.cluster.t.Helper()
-	item, at, err := m.Get(m.cluster.ctx(), key, atLeast(offset))
-	if err != nil {
-		m.cluster.t.Fatalf("%s: get %s: %v", m.ID, key, err)
-	}
-	if got := string(item.Value); got != `"`+value+`"` || at < offset {
-		m.cluster.t.Fatalf("%s: %s is %s at offset %d, want %q at %d or later", m.ID, key, got, at, value, offset)
-	}
-}
-
 // expectExists checks that key exists on m, once m has applied offset.
-func (m *Member) expectExists(key string, offset uint64) {
-	m.cluster.t.Helper()
-	if _, _, err := m.Get(m.cluster.ctx(), key, atLeast(offset)); err != nil {
-		m.cluster.t.Errorf("%s: get %s: %v", m.ID, key, err)
+func expectExists(m *harness.Member, key string, offset uint64) {
+	m.T().Helper()
+	if _, _, err := m.Get(m.Context(), key, harness.AtLeast(offset)); err != nil {
+		m.T().Errorf("%s: get %s: %v", m.ID, key, err)
 	}
 }
 
 func TestWriteOnFollowerReadOnAll(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	leader, followers := c.Roles()
 	for i, m := range append(followers, leader) {
 		key := fmt.Sprintf("key/%d/ñ", i)
-		item, offset, err := m.Set(c.ctx(), key, m.ID)
+		item, offset, err := m.Set(c.Context(), key, m.ID)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,16 +32,16 @@ func TestWriteOnFollowerReadOnAll(t *testing.T) {
 			t.Errorf("write %d through %s: offset %d, revision %d", i, m.ID, offset, item.Revision)
 		}
 		// The node that acknowledged the write has already applied it.
-		m.expect(key, m.ID, 0)
+		m.Expect(key, m.ID, 0)
 		for _, other := range c.Running() {
-			other.expect(key, m.ID, offset)
-			if _, _, err := other.Get(c.ctx(), key, "consistency=linearizable"); err != nil {
+			other.Expect(key, m.ID, offset)
+			if _, _, err := other.Get(c.Context(), key, "consistency=linearizable"); err != nil {
 				t.Errorf("linearizable read on %s: %v", other.ID, err)
 			}
 		}
 	}
 	for _, m := range c.Running() {
-		items, _, err := m.List(c.ctx(), url.Values{"prefix": {"key/"}, "after": {"key/0/ñ"}, "min_offset": {"3"}})
+		items, _, err := m.List(c.Context(), url.Values{"prefix": {"key/"}, "after": {"key/0/ñ"}, "min_offset": {"3"}})
 		if err != nil || len(items) != 2 || items[0].Key != "key/1/ñ" {
 			t.Errorf("list on %s: %v, %v", m.ID, items, err)
 		}
@@ -78,17 +52,17 @@ func TestWriteOnFollowerReadOnAll(t *testing.T) {
 // reports the node's current offset. A follower also names the leader.
 func TestStaleReadIsRefused(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
-	offset := c.Leader().set("k", "v")
+	c := harness.Start(t, 3)
+	offset := c.Leader().MustSet("k", "v")
 	for _, m := range c.Running() {
-		m.expect("k", "v", offset)
-		c.wait("the others to send "+m.ID+" their URLs", func() error {
+		m.Expect("k", "v", offset)
+		c.WaitFor("the others to send "+m.ID+" their URLs", func() error {
 			want := ""
 			if leader := c.Leader(); leader != m {
 				want = leader.URL
 			}
-			_, at, err := m.Get(c.ctx(), "k", fmt.Sprintf("min_offset=%d&wait_ms=20", offset+1))
-			var f *Failure
+			_, at, err := m.Get(c.Context(), "k", fmt.Sprintf("min_offset=%d&wait_ms=20", offset+1))
+			var f *harness.Failure
 			if !errors.As(err, &f) || f.Status != http.StatusServiceUnavailable || f.Code != "stale_read" || at != offset {
 				t.Fatalf("%s: read ahead: %v at offset %d", m.ID, err, at)
 			}
@@ -104,19 +78,19 @@ func TestStaleReadIsRefused(t *testing.T) {
 // from a follower, and causes no event.
 func TestRefusalsAreEqualEverywhere(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
-	offset := c.Leader().set("k", "v")
+	c := harness.Start(t, 3)
+	offset := c.Leader().MustSet("k", "v")
 	seven := uint64(7)
 	for _, m := range c.Running() {
-		_, at, err := m.Put(c.ctx(), "k", Put{Value: []byte("1"), IfRevision: &seven})
-		var f *Failure
+		_, at, err := m.Put(c.Context(), "k", harness.Put{Value: []byte("1"), IfRevision: &seven})
+		var f *harness.Failure
 		if !errors.As(err, &f) || f.Status != http.StatusConflict || f.Code != "revision_mismatch" {
 			t.Errorf("%s: lost compare-and-set answers %v", m.ID, err)
 		}
 		if at != offset {
 			t.Errorf("%s: refusal reflects offset %d, want %d", m.ID, at, offset)
 		}
-		if deleted, at, err := m.Delete(c.ctx(), "absent"); err != nil || deleted || at != offset {
+		if deleted, at, err := m.Delete(c.Context(), "absent"); err != nil || deleted || at != offset {
 			t.Errorf("%s: delete of an absent key: %v, offset %d, %v", m.ID, deleted, at, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var stored = flag.String("stored", "testdata/format-*", "the folders with data.tgz and want.json that TestStoredData opens")
@@ -74,23 +75,23 @@ func openStored(t *testing.T, sample string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newProcesses(t, 3, "--sqlite-enabled")
-	dir := filepath.Dir(c.nodes[0].Dir)
-	output(t, exec.Command("tar", "xzf", filepath.Join(sample, "data.tgz"), "-C", dir))
+	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
+	dir := filepath.Dir(c.Nodes()[0].Dir)
+	harness.Output(t, exec.Command("tar", "xzf", filepath.Join(sample, "data.tgz"), "-C", dir))
 
 	for _, backup := range [][]string{{"file.backup"}, {"continuous/"}, {"encrypted/", "--key-file", "backup.key"}, {"n2"}} {
 		t.Run(backup[0], func(t *testing.T) {
-			restored := newProcesses(t, 1, "--sqlite-enabled")
-			p := restored.nodes[0]
-			restore := exec.Command(p.args[0], slices.Concat([]string{"restore", "--data-dir", p.Dir}, backup)...)
+			restored := harness.NewProcesses(t, 1, "--sqlite-enabled")
+			p := restored.Nodes()[0]
+			restore := exec.Command(p.Program(), slices.Concat([]string{"restore", "--data-dir", p.Dir}, backup)...)
 			restore.Dir = dir
-			output(t, restore)
-			restored.start()
+			harness.Output(t, restore)
+			restored.Start()
 			want.checkAnswers(t, p)
 		})
 	}
-	c.startWithLateMember()
-	for _, p := range c.nodes {
+	startWithLateMember(c)
+	for _, p := range c.Nodes() {
 		if offset := want.checkAnswers(t, p); offset != want.Offset {
 			t.Errorf("%s is at offset %d, want %d", p.ID, offset, want.Offset)
 		}
@@ -100,36 +101,36 @@ func openStored(t *testing.T, sample string) {
 
 // startWithLateMember starts three nodes, and checks that two of them accept a write before they have heard from the
 // third. The write is the start of an SQL transaction, which changes no data, and which the oldest formats lack.
-func (c *Processes) startWithLateMember() {
-	c.t.Cleanup(c.finish)
-	majority := c.nodes[:2]
+func startWithLateMember(c *harness.Processes) {
+	c.T().Cleanup(c.Finish)
+	majority := c.Nodes()[:2]
 	for _, p := range majority {
 		p.Start()
 	}
 	for _, p := range majority {
-		waitReadyz(c.t, p.Client, true, "")
+		harness.WaitReadyz(c.T(), p.Client, true, "")
 		body := map[string]string{"mode": "deferred"}
-		if _, err := p.Do(requestContext(c.t), http.MethodPost, "/v1/sql/begin", body, nil); err != nil {
-			c.t.Errorf("%s refuses a transaction while a member is absent: %v", p.ID, err)
+		if _, err := p.Do(harness.RequestContext(c.T()), http.MethodPost, "/v1/sql/begin", body, nil); err != nil {
+			c.T().Errorf("%s refuses a transaction while a member is absent: %v", p.ID, err)
 		}
 	}
-	c.nodes[2].Start()
+	c.Nodes()[2].Start()
 	c.WaitReady()
 }
 
-func (want *storedData) checkAnswers(t *testing.T, p *Process) (offset uint64) {
+func (want *storedData) checkAnswers(t *testing.T, p *harness.Process) (offset uint64) {
 	t.Helper()
 	for _, ask := range want.Asks {
 		var got any
 		var err error
-		if offset, err = p.Do(requestContext(t), ask.Method, ask.Path, ask.Body, &got); err != nil || !extends(got, ask.Answer) {
+		if offset, err = p.Do(harness.RequestContext(t), ask.Method, ask.Path, ask.Body, &got); err != nil || !extends(got, ask.Answer) {
 			t.Errorf("%s: %s %s %v: %v\n got %.500s\nwant %.500s", p.ID, ask.Method, ask.Path, ask.Body, err, fmt.Sprint(got), fmt.Sprint(ask.Answer))
 		}
 	}
 	return offset
 }
 
-func (want *storedData) checkStream(t *testing.T, p *Process) {
+func (want *storedData) checkStream(t *testing.T, p *harness.Process) {
 	t.Helper()
 	c, err := client.Open(client.Config{Endpoints: []string{p.URL}})
 	if err != nil {
@@ -137,7 +138,7 @@ func (want *storedData) checkStream(t *testing.T, p *Process) {
 	}
 	defer c.Close()
 	hash, events := sha256.New(), 0
-	for e, err := range c.At(p.URL).Stream(requestContext(t), client.Events{After: want.Since}) {
+	for e, err := range c.At(p.URL).Stream(harness.RequestContext(t), client.Events{After: want.Since}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -166,16 +167,4 @@ func extends(value, older any) bool {
 		return ok && slices.EqualFunc(list, older, extends)
 	}
 	return reflect.DeepEqual(value, older)
-}
-
-// output runs a command that must succeed, and returns its standard output.
-func output(t *testing.T, cmd *exec.Cmd) string {
-	t.Helper()
-	out, err := cmd.Output()
-	if exit, ok := err.(*exec.ExitError); ok {
-		t.Fatalf("%v: %v\n%s%s", cmd, err, out, exit.Stderr)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	return string(out)
 }

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // reader reads a stream from any node that responds, and keeps the bytes. After a disconnect it resumes
 // from the last event that it saw.
 type reader struct {
 	t     *testing.T
-	nodes []*Client
+	nodes []*harness.Client
 	next  int // the index in nodes of the next node to try
 	last  uint64
 	text  strings.Builder
@@ -40,7 +41,7 @@ func (r *reader) readTo(ctx context.Context, offset uint64) {
 	}
 }
 
-func (r *reader) drain(s *Stream, offset uint64) {
+func (r *reader) drain(s *harness.Stream, offset uint64) {
 	r.t.Helper()
 	for r.last < offset {
 		e, err := s.Next()
@@ -58,7 +59,7 @@ func (r *reader) drain(s *Stream, offset uint64) {
 // writer writes one key after another through any node, and records the key and offset of each acknowledged
 // write.
 type writer struct {
-	nodes []*Client
+	nodes []*harness.Client
 	mu    sync.Mutex
 	acked map[uint64]string
 	high  uint64
@@ -91,9 +92,9 @@ func (w *writer) count() int {
 // same bytes.
 func TestStreamOverLeaderKill(t *testing.T) {
 	t.Parallel()
-	c := StartProcesses(t, 3, "--wal-segment-max-bytes=65536", "--wal-retention-segments=100")
-	var clients []*Client
-	for _, p := range c.nodes {
+	c := harness.StartProcesses(t, 3, "--wal-segment-max-bytes=65536", "--wal-retention-segments=100")
+	var clients []*harness.Client
+	for _, p := range c.Nodes() {
 		clients = append(clients, p.Client)
 	}
 	w := &writer{nodes: clients, acked: map[uint64]string{}}
@@ -116,7 +117,7 @@ func TestStreamOverLeaderKill(t *testing.T) {
 	leader := c.Leader()
 	r := &reader{t: t, nodes: clients, next: int(leader.ID[1] - '1')}
 	// Read about half of the events from the leader.
-	r.readTo(requestContext(t), 150)
+	r.readTo(harness.RequestContext(t), 150)
 	leader.Kill()
 	killed := time.Now()
 	acked(w.count() + 1)
@@ -124,19 +125,19 @@ func TestStreamOverLeaderKill(t *testing.T) {
 	acked(w.count() + 300)
 	stop()
 	writers.Wait()
-	r.readTo(requestContext(t), w.high)
+	r.readTo(harness.RequestContext(t), w.high)
 	started := time.Now()
 	leader.Start()
 	clienttest.WaitFor(t, "the restarted node to be readable", func() error {
-		_, _, err := leader.Get(requestContext(t), "w0/0", atLeast(w.high))
+		_, _, err := leader.Get(harness.RequestContext(t), "w0/0", harness.AtLeast(w.high))
 		return err
 	})
 	t.Logf("the killed node was readable %s after its start", time.Since(started))
 	c.WaitReady()
 
 	text := r.text.String()
-	for _, p := range c.nodes {
-		same, floor, err := readStream(requestContext(t), p.Client, w.high, eventText)
+	for _, p := range c.Nodes() {
+		same, floor, err := harness.ReadStream(harness.RequestContext(t), p.Client, w.high, harness.EventText)
 		if err != nil || floor != 1 {
 			t.Fatalf("%s: from %d: %v", p.ID, floor, err)
 		}
@@ -179,20 +180,20 @@ func checkAcked(t *testing.T, text string, acked map[uint64]string) {
 // reached. The stream must wait until the node catches up.
 func TestStreamWaitsForLaggingNode(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	leader, followers := c.Roles()
 	behind := followers[0]
-	c.WaitApplied(leader.set("k", "0"))
+	c.WaitApplied(leader.MustSet("k", "0"))
 	c.Partition(behind)
 	var offset uint64
 	for i := range 5 {
-		offset = leader.set("k", fmt.Sprint(i))
+		offset = leader.MustSet("k", fmt.Sprint(i))
 	}
-	s, err := behind.Stream(c.ctx(), offset)
-	c.must(err)
+	s, err := behind.Stream(c.Context(), offset)
+	c.Must(err)
 	defer s.Close()
 	c.Heal(behind)
-	next := leader.set("k", "next")
+	next := leader.MustSet("k", "next")
 	e, err := s.Next()
 	if err != nil || e.ID != next {
 		t.Errorf("the stream goes on with %+v, %v; want offset %d", e, err, next)

@@ -18,6 +18,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var allRebuilds = flag.Bool("all-rebuilds", false, "send the table rebuilds in every way, including the console")
@@ -153,7 +156,7 @@ func TestTableRebuildsInPython(t *testing.T) {
 // pythonWay starts a program that passes statements to the given method of a DB-API connection.
 func pythonWay(t *testing.T, method string) rebuildWay {
 	cmd := exec.CommandContext(t.Context(), "python3", "-B", "testdata/rebuild.py", method)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH=../api/client/python"), t.Output()
+	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH="+harness.Path("api/client/python")), t.Output()
 	requests, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -194,22 +197,22 @@ func TestTableRebuildsInConsole(t *testing.T) {
 		t.Skip("needs -all-rebuilds")
 	}
 	t.Parallel()
-	browser := startChromium(t)
+	browser := browser.Start(t)
 	send := func(t *testing.T, url string, statements []string) {
-		p := console{tab: browser.open(url + "/#/sql")}
-		defer p.do(p.session, "Page.navigate", map[string]any{"url": "about:blank"}, nil)
-		p.wait(".sql summary", "plain")
+		p := browser.Open(url + "/#/sql")
+		defer p.Send("Page.navigate", map[string]any{"url": "about:blank"})
+		p.WaitForText(".sql summary", "plain")
 		for _, statement := range statements {
-			t.Log(statement, p.eval(fmt.Sprintf("(%s)(%q)", runInEditor, statement)))
+			t.Log(statement, p.Eval(fmt.Sprintf("(%s)(%q)", runInEditor, statement)))
 		}
 	}
 	t.Run("numbers in errors", func(t *testing.T) {
-		p := console{tab: browser.open(rebuildNode(t) + "/#/sql")}
-		p.wait(".sql .facts", "None yet")
+		p := browser.Open(rebuildNode(t) + "/#/sql")
+		p.WaitForText(".sql .facts", "None yet")
 		for _, text := range []string{fkOff, "DROP TABLE IF EXISTS a; DELETE FROM b"} {
-			p.eval(fmt.Sprintf("(%s)(%q)", runInEditor, text))
+			p.Eval(fmt.Sprintf("(%s)(%q)", runInEditor, text))
 		}
-		p.wait(".result", "statement 2, DELETE")
+		p.WaitForText(".result", "statement 2, DELETE")
 	})
 	lacksBegin := func(script string) bool { return !strings.Contains(script, "BEGIN") }
 	t.Run("statements", func(t *testing.T) { checkRebuilds(t, send, lacksBegin) })

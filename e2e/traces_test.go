@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // collector is an OpenTelemetry collector that keeps the spans of each node. It refuses the first request,
@@ -90,14 +91,14 @@ func (c *collector) below(trace, span string) string {
 func TestTraceOfAWrite(t *testing.T) {
 	t.Parallel()
 	collector := newCollector(t)
-	c := newProcesses(t, 3)
-	for _, p := range c.nodes {
-		p.environ = []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + collector.URL, "OTEL_EXPORTER_OTLP_HEADERS=x-key=a%20b", "OTEL_BSP_SCHEDULE_DELAY=10"}
+	c := harness.NewProcesses(t, 3)
+	for _, p := range c.Nodes() {
+		p.SetEnv("OTEL_EXPORTER_OTLP_ENDPOINT="+collector.URL, "OTEL_EXPORTER_OTLP_HEADERS=x-key=a%20b", "OTEL_BSP_SCHEDULE_DELAY=10")
 	}
-	c.start()
+	c.Start()
 	const span = "the span"
 	var trace, want string
-	inOneTerm(t, c.nodes[0].Client, func() error {
+	harness.InOneTerm(t, c.Nodes()[0].Client, func() error {
 		leader, followers := c.Roles()
 		trace = rand.Text()[:16]
 		want = fmt.Sprintf("%[1]s PUT /v1/state/{key}(%[1]s queue, %[1]s forward(%[2]s queue, %[2]s log, %[2]s apply), %[1]s apply)", followers[0].ID, leader.ID)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -20,7 +21,7 @@ import (
 // point.
 type bank struct {
 	t       *testing.T
-	members []*Member
+	members []*harness.Member
 	moves   atomic.Int64
 	refused atomic.Int64
 	audits  atomic.Int64
@@ -37,18 +38,18 @@ const (
 
 type operation map[string]any
 
-func (c *Client) transact(ctx context.Context, operations ...operation) (uint64, error) {
+func transact(ctx context.Context, c *harness.Client, operations ...operation) (uint64, error) {
 	return c.Do(ctx, http.MethodPost, "/v1/tx", map[string]any{"operations": operations}, nil)
 }
 
 // open creates the accounts, each with a third of the money.
-func (b *bank) open(m *Member) {
+func (b *bank) open(m *harness.Member) {
 	b.t.Helper()
-	ctx := requestContext(b.t)
+	ctx := harness.RequestContext(b.t)
 	if _, err := m.Do(ctx, http.MethodPost, "/v1/vector/shown", map[string]any{"dim": 1, "metric": "dot"}, nil); err != nil {
 		b.t.Fatal(err)
 	}
-	_, err := m.transact(ctx,
+	_, err := transact(ctx, m.Client,
 		operation{"op": "sql.exec", "sql": "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER CHECK (balance >= 0))"},
 		operation{"op": "sql.exec", "sql": "INSERT INTO account VALUES (1, 100)"},
 		operation{"op": "state.put", "key": "bank", "value": 100},
@@ -71,7 +72,7 @@ type account struct {
 
 // accounts reads two of the bank's accounts: the one stored as a key, and the one stored as a document. It
 // uses a single list request, so that both reflect the same offset.
-func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, doc account, offset uint64, err error) {
+func (b *bank) accounts(ctx context.Context, m *harness.Member, level string) (state, doc account, offset uint64, err error) {
 	var items []struct {
 		Key string
 		account
@@ -89,7 +90,7 @@ func (b *bank) accounts(ctx context.Context, m *Member, level string) (state, do
 // move transfers money between two accounts in a transaction. The transaction fails partway if another client
 // has changed one of the accounts first, or if the SQL account would be overdrawn. The store must then undo
 // the transaction's earlier operations. Callers must tolerate any error.
-func (b *bank) move(ctx context.Context, m *Member, random *rand.Rand) error {
+func (b *bank) move(ctx context.Context, m *harness.Member, random *rand.Rand) error {
 	state, doc, _, err := b.accounts(ctx, m, "local")
 	if err != nil {
 		return err
@@ -111,7 +112,7 @@ func (b *bank) move(ctx context.Context, m *Member, random *rand.Rand) error {
 			operations = append(operations, operation{"op": "sql.exec", "sql": "UPDATE account SET balance = balance + ?", "params": []int{change.by}})
 		}
 	}
-	_, err = m.transact(ctx, operations...)
+	_, err = transact(ctx, m.Client, operations...)
 	return err
 }
 
@@ -120,7 +121,7 @@ func (b *bank) run(ctx context.Context, client int) {
 	random := rand.New(rand.NewPCG(7, uint64(client)))
 	for i := client; ctx.Err() == nil; i++ {
 		err := b.move(ctx, b.members[i%len(b.members)], random)
-		var f *Failure
+		var f *harness.Failure
 		switch {
 		case err == nil:
 			b.moves.Add(1)
@@ -135,7 +136,7 @@ var errPartialTx = errors.New("money is missing")
 
 // audit reads all models and checks the balances. It checks nothing unless all responses
 // reflect the same offset.
-func (b *bank) audit(ctx context.Context, m *Member, level string) error {
+func (b *bank) audit(ctx context.Context, m *harness.Member, level string) error {
 	state, doc, offset, err := b.accounts(ctx, m, level)
 	if err != nil {
 		return err
@@ -183,8 +184,8 @@ func (b *bank) waitMore(moves, audits int64) {
 // partial transfer, on any node or at any consistency level.
 func TestBank(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
-	b := &bank{t: t, members: c.members}
+	c := harness.Start(t, 3, harness.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+	b := &bank{t: t, members: c.Members()}
 	b.open(c.Leader())
 	c.WaitApplied(c.Leader().Node.Offset())
 	ctx, stop := context.WithCancel(context.Background())
@@ -214,23 +215,23 @@ func TestBank(t *testing.T) {
 // outside a transaction.
 func TestAuditDetectsPartialWrites(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
-	b := &bank{t: t, members: c.members}
-	m := c.members[0]
+	c := harness.Start(t, 1, harness.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+	b := &bank{t: t, members: c.Members()}
+	m := c.Members()[0]
 	b.open(m)
-	c.must(b.audit(c.ctx(), m, "linearizable"))
+	c.Must(b.audit(c.Context(), m, "linearizable"))
 	for _, part := range []operation{
 		{"op": "state.put", "key": "bank", "value": 90},
 		show(90),
 		{"op": "doc.put", "collection": "bank", "id": "a", "doc": 105},
 	} {
-		_, err := m.transact(c.ctx(), part)
-		c.must(err)
-		if err := b.audit(c.ctx(), m, "local"); !errors.Is(err, errPartialTx) {
+		_, err := transact(c.Context(), m.Client, part)
+		c.Must(err)
+		if err := b.audit(c.Context(), m, "local"); !errors.Is(err, errPartialTx) {
 			t.Errorf("after %v the audit says %v", part, err)
 		}
 	}
-	_, err := m.exec(t, "UPDATE account SET balance = 105")
-	c.must(err)
-	c.must(b.audit(c.ctx(), m, "local"))
+	_, err := m.Exec(t, "UPDATE account SET balance = 105")
+	c.Must(err)
+	c.Must(b.audit(c.Context(), m, "local"))
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/offline"
@@ -32,15 +33,6 @@ type hit struct {
 	Meta  json.RawMessage `json:"meta"`
 }
 
-// collection is the API's description of a collection.
-type collection struct {
-	Dim       int    `json:"dim"`
-	Count     uint64 `json:"count"`
-	Segments  int    `json:"segments"`
-	Deleted   uint64 `json:"deleted"`
-	Unindexed uint64 `json:"unindexed"`
-}
-
 func newPoints(rnd *rand.Rand, from, n int) []point {
 	points := make([]point, n)
 	for i := range points {
@@ -57,17 +49,17 @@ func newVector(rnd *rand.Rand) []float32 {
 	return v
 }
 
-func (m *Member) createCollection(name string) uint64 {
-	m.cluster.t.Helper()
-	offset, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, "/v1/vector/"+name, map[string]any{"dim": vectorDim, "metric": "cosine"}, nil)
+func createCollection(m *harness.Member, name string) uint64 {
+	m.T().Helper()
+	offset, err := m.Client.Do(harness.RequestContext(m.T()), http.MethodPost, "/v1/vector/"+name, map[string]any{"dim": vectorDim, "metric": "cosine"}, nil)
 	if err != nil {
-		m.cluster.t.Fatal(err)
+		m.T().Fatal(err)
 	}
 	return offset
 }
 
 // upsert writes points and returns the offset of the last of them.
-func (m *Member) upsert(ctx context.Context, name string, points []point) (uint64, error) {
+func upsert(ctx context.Context, m *harness.Member, name string, points []point) (uint64, error) {
 	var answer struct {
 		Results []struct{ Status, ID string }
 	}
@@ -83,28 +75,20 @@ func (m *Member) upsert(ctx context.Context, name string, points []point) (uint6
 	return offset, nil
 }
 
-func (m *Member) describe(name string) (c collection) {
-	m.cluster.t.Helper()
-	if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodGet, "/v1/vector/"+name, nil, &c); err != nil {
-		m.cluster.t.Fatal(err)
-	}
-	return c
-}
-
 // search runs a vector search on m, once m has applied offset, and returns the hits.
-func (m *Member) search(name string, offset uint64, query map[string]any) []hit {
-	m.cluster.t.Helper()
+func search(m *harness.Member, name string, offset uint64, query map[string]any) []hit {
+	m.T().Helper()
 	var answer struct{ Hits []hit }
-	path := fmt.Sprintf("/v1/vector/%s/search?%s", name, atLeast(offset))
-	if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, path, query, &answer); err != nil {
-		m.cluster.t.Fatal(err)
+	path := fmt.Sprintf("/v1/vector/%s/search?%s", name, harness.AtLeast(offset))
+	if _, err := m.Client.Do(harness.RequestContext(m.T()), http.MethodPost, path, query, &answer); err != nil {
+		m.T().Fatal(err)
 	}
 	return answer.Hits
 }
 
 // checkSameSearches checks that exact searches return identical hits and scores on all nodes.
-func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) {
-	c.t.Helper()
+func checkSameSearches(c *harness.Cluster, name string, offset uint64, rnd *rand.Rand) {
+	c.T().Helper()
 	for i := range 10 {
 		query := map[string]any{"vector": newVector(rnd), "k": 20, "exact": true, "include_meta": true}
 		if i%2 == 1 {
@@ -112,12 +96,12 @@ func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) 
 		}
 		var first []hit
 		for j, m := range c.Running() {
-			hits := m.search(name, offset, query)
+			hits := search(m, name, offset, query)
 			if j == 0 {
 				first = hits
 			}
 			if len(hits) != 20 || fmt.Sprint(hits) != fmt.Sprint(first) {
-				c.t.Errorf("%s answers %v, another %v", m.ID, hits, first)
+				c.T().Errorf("%s answers %v, another %v", m.ID, hits, first)
 			}
 		}
 	}
@@ -127,10 +111,10 @@ func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) 
 // write may be lost, and exact searches must return the same results on all nodes.
 func TestVectorsThroughFailover(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	leader, followers := c.Roles()
 	through := followers[0]
-	c.WaitApplied(leader.createCollection("docs"))
+	c.WaitApplied(createCollection(leader, "docs"))
 	const batches, size = 60, 50
 	rnd := rand.New(rand.NewPCG(1, 1))
 	loaded := make(chan int, batches)
@@ -141,11 +125,11 @@ func TestVectorsThroughFailover(t *testing.T) {
 			points := newPoints(rnd, i*size, size)
 			// An upsert is safe to retry, whatever the outcome of the previous attempt.
 			for {
-				_, err := through.upsert(c.ctx(), "docs", points)
+				_, err := upsert(c.Context(), through, "docs", points)
 				if err == nil {
 					break
 				}
-				var refused *Failure
+				var refused *harness.Failure
 				if !errors.As(err, &refused) || refused.Status != http.StatusServiceUnavailable && refused.Status != http.StatusGatewayTimeout {
 					t.Errorf("batch %d: %v", i, err)
 					return
@@ -161,24 +145,14 @@ func TestVectorsThroughFailover(t *testing.T) {
 	}
 	wg.Wait()
 	leader.Restart()
-	offset := through.Client.offset(t)
+	offset := through.Client.Offset(t)
 	c.WaitApplied(offset)
 	for _, m := range c.Running() {
-		if got := m.describe("docs").Count; got != batches*size {
+		if got := m.Describe("docs").Count; got != batches*size {
 			t.Errorf("%s has %d points, want %d", m.ID, got, batches*size)
 		}
 	}
-	c.checkSameSearches("docs", offset, rnd)
-}
-
-// offset returns the last offset that the node has applied.
-func (c *Client) offset(t *testing.T) uint64 {
-	t.Helper()
-	offset, err := c.Do(requestContext(t), http.MethodGet, "/v1/vector", nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return offset
+	checkSameSearches(c, "docs", offset, rnd)
 }
 
 // TestVectorInstall checks that a node that was down receives the vector collections with their graphs in a
@@ -192,62 +166,62 @@ func TestVectorInstall(t *testing.T) {
 		// Allow fewer open files than there are collections.
 		cfg.Vectors.OpenFiles = 1
 	}
-	c := Start(t, 3, smallLogs(quiet))
+	c := harness.Start(t, 3, harness.SmallLogs(quiet))
 	leader, followers := c.Roles()
 	away := followers[0]
-	c.WaitApplied(leader.createCollection("docs"))
+	c.WaitApplied(createCollection(leader, "docs"))
 	away.Stop()
 	rnd := rand.New(rand.NewPCG(2, 1))
 	for _, name := range []string{"another", "third"} {
-		leader.createCollection(name)
+		createCollection(leader, name)
 	}
 	var offset uint64
 	for i := range 20 {
 		var err error
-		if offset, err = leader.upsert(c.ctx(), "docs", newPoints(rnd, i*25, 25)); err != nil {
+		if offset, err = upsert(c.Context(), leader, "docs", newPoints(rnd, i*25, 25)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.wait("graphs on the leader", func() error {
-		if d := leader.describe("docs"); d.Unindexed > 0 {
+	c.WaitFor("graphs on the leader", func() error {
+		if d := leader.Describe("docs"); d.Unindexed > 0 {
 			return fmt.Errorf("%+v", d)
 		}
 		return nil
 	})
 	// Wait for two snapshots, because the first may have begun before the graph was built.
 	for range 2 {
-		last := leader.newestSnapshot()
-		c.wait("a newer snapshot", func() error {
-			offset = leader.set("k", "1")
-			if leader.newestSnapshot() == last {
-				return errNotYet
+		last := newestSnapshot(leader)
+		c.WaitFor("a newer snapshot", func() error {
+			offset = leader.MustSet("k", "1")
+			if newestSnapshot(leader) == last {
+				return harness.ErrNotYet
 			}
 			return nil
 		})
 	}
 	away.Restart()
 	c.WaitApplied(offset)
-	c.wait("the log to report an installed snapshot", func() error {
-		if !c.log.contains("Installed remote snapshot") {
-			return errNotYet
+	c.WaitFor("the log to report an installed snapshot", func() error {
+		if !c.Log().Contains("Installed remote snapshot") {
+			return harness.ErrNotYet
 		}
 		return nil
 	})
-	c.checkSameSearches("docs", offset, rnd)
+	checkSameSearches(c, "docs", offset, rnd)
 	away.Kill()
 	away.Restart()
 	c.WaitApplied(offset)
-	if d := away.describe("docs"); d.Count != 500 || d.Unindexed > 0 {
+	if d := away.Describe("docs"); d.Count != 500 || d.Unindexed > 0 {
 		t.Errorf("after a restart: %+v", d)
 	}
-	c.checkSameSearches("docs", offset, rnd)
+	checkSameSearches(c, "docs", offset, rnd)
 }
 
 // newestSnapshot names the newest snapshot on the member's disk.
-func (m *Member) newestSnapshot() string {
-	m.cluster.t.Helper()
+func newestSnapshot(m *harness.Member) string {
+	m.T().Helper()
 	found, err := filepath.Glob(filepath.Join(m.Config.Dir, "raft", "snapshots", "*", "meta.json"))
-	m.cluster.must(err)
+	m.Must(err)
 	newest, index := "", uint64(0)
 	for _, path := range found {
 		name := filepath.Base(filepath.Dir(path))
@@ -263,94 +237,94 @@ func (m *Member) newestSnapshot() string {
 // are the same before and after.
 func TestVectorVacuum(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := harness.Start(t, 3)
 	leader := c.Leader()
-	c.WaitApplied(leader.createCollection("docs"))
+	c.WaitApplied(createCollection(leader, "docs"))
 	rnd := rand.New(rand.NewPCG(3, 1))
 	var offset uint64
 	for range 3 {
 		var err error
-		if offset, err = leader.upsert(c.ctx(), "docs", newPoints(rnd, 0, 200)); err != nil {
+		if offset, err = upsert(c.Context(), leader, "docs", newPoints(rnd, 0, 200)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.WaitApplied(offset)
 	query := map[string]any{"vector": newVector(rnd), "k": 50}
-	before := fmt.Sprint(leader.search("docs", offset, query))
+	before := fmt.Sprint(search(leader, "docs", offset, query))
 	var answer struct {
 		OK        bool   `json:"ok"`
 		Reclaimed uint64 `json:"reclaimed_bytes"`
 	}
 	asked := c.Followers()[0]
-	if _, err := asked.Client.Do(c.ctx(), http.MethodPost, "/v1/vector/docs/vacuum", nil, &answer); err != nil {
+	if _, err := asked.Client.Do(c.Context(), http.MethodPost, "/v1/vector/docs/vacuum", nil, &answer); err != nil {
 		t.Fatal(err)
 	}
 	if !answer.OK || answer.Reclaimed < 400*4*vectorDim {
 		t.Errorf("got %+v, want the space of at least 400 vectors reclaimed", answer)
 	}
-	c.wait("a vacuum on every node", func() error {
+	c.WaitFor("a vacuum on every node", func() error {
 		for _, m := range c.Running() {
-			if d := m.describe("docs"); d.Deleted > 0 || d.Count != 200 {
+			if d := m.Describe("docs"); d.Deleted > 0 || d.Count != 200 {
 				return fmt.Errorf("%s: %+v", m.ID, d)
 			}
 		}
 		return nil
 	})
 	for _, m := range c.Running() {
-		if after := fmt.Sprint(m.search("docs", offset, query)); after != before {
+		if after := fmt.Sprint(search(m, "docs", offset, query)); after != before {
 			t.Errorf("%s answers %s, before it was %s", m.ID, after, before)
 		}
 	}
-	c.checkSameSearches("docs", offset, rnd)
+	checkSameSearches(c, "docs", offset, rnd)
 	asked.Kill()
 	asked.Restart()
 	c.WaitApplied(offset)
-	c.checkSameSearches("docs", offset, rnd)
+	checkSameSearches(c, "docs", offset, rnd)
 }
 
 // TestVectorVacuumOffline compacts the data directory of a stopped node, which must restart with the same
 // points.
 func TestVectorVacuumOffline(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs())
+	c := harness.Start(t, 3, harness.SmallLogs())
 	leader := c.Leader()
-	c.WaitApplied(leader.createCollection("docs"))
+	c.WaitApplied(createCollection(leader, "docs"))
 	rnd := rand.New(rand.NewPCG(4, 1))
 	var offset uint64
 	for range 20 {
 		var err error
-		if offset, err = leader.upsert(c.ctx(), "docs", newPoints(rnd, 0, 200)); err != nil {
+		if offset, err = upsert(c.Context(), leader, "docs", newPoints(rnd, 0, 200)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	// Write enough entries to trigger a snapshot that contains the points.
 	for i := range 100 {
-		offset = leader.set(fmt.Sprintf("k%d", i), "1")
+		offset = leader.MustSet(fmt.Sprintf("k%d", i), "1")
 	}
 	c.WaitApplied(offset)
 	stopped := c.Followers()[0]
-	c.wait("a snapshot", func() error {
+	c.WaitFor("a snapshot", func() error {
 		found, err := filepath.Glob(filepath.Join(stopped.Config.Dir, "raft", "snapshots", "*", "meta.json"))
 		if err == nil && len(found) == 0 {
-			err = errNotYet
+			err = harness.ErrNotYet
 		}
 		return err
 	})
-	if _, err := offline.Vacuum(c.ctx(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs"); err == nil {
+	if _, err := offline.Vacuum(c.Context(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs"); err == nil {
 		t.Error("it vacuumed the folder of a running node")
 	}
 	stopped.Stop()
-	if _, err := offline.Vacuum(c.ctx(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "none"); !fault.Is(err, fault.NotFound) {
+	if _, err := offline.Vacuum(c.Context(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "none"); !fault.Is(err, fault.NotFound) {
 		t.Errorf("got %v", err)
 	}
-	reclaimed, err := offline.Vacuum(c.ctx(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs")
+	reclaimed, err := offline.Vacuum(c.Context(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs")
 	if err != nil || reclaimed <= 0 {
 		t.Errorf("reclaimed %d bytes, %v", reclaimed, err)
 	}
 	stopped.Restart()
 	c.WaitApplied(offset)
-	if d := stopped.describe("docs"); d.Count != 200 {
+	if d := stopped.Describe("docs"); d.Count != 200 {
 		t.Errorf("got %+v, want 200 points", d)
 	}
-	c.checkSameSearches("docs", offset, rnd)
+	checkSameSearches(c, "docs", offset, rnd)
 }

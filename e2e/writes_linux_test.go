@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var writesNodes = flag.Int("nodes", 1, "how many nodes BenchmarkDiskWrites starts")
@@ -42,9 +44,9 @@ const (
 )
 
 func benchmarkDiskWrites(b *testing.B, kind string) {
-	c := StartProcesses(b, *writesNodes, "--sqlite-enabled")
+	c := harness.StartProcesses(b, *writesNodes, "--sqlite-enabled")
 	leader := c.Leader()
-	w := &diskWriter{b: b, node: leader, kind: kind, pool: randomText(64 << 20)}
+	w := &diskWriter{b: b, node: leader, kind: kind, pool: harness.RandomText(64 << 20)}
 	switch kind {
 	case "rows":
 		w.do("POST", "/v1/sql/exec", map[string]any{"sql": "CREATE TABLE t (id INTEGER PRIMARY KEY, text TEXT)"})
@@ -97,7 +99,7 @@ func benchmarkDiskWrites(b *testing.B, kind string) {
 // diskWriter writes data of one kind to a node.
 type diskWriter struct {
 	b    *testing.B
-	node *Process
+	node *harness.Process
 	kind string
 	pool string
 }
@@ -200,7 +202,7 @@ func p99(all []time.Duration) float64 {
 
 // diskWatch counts the bytes that the nodes write to disk.
 type diskWatch struct {
-	c *Processes
+	c *harness.Processes
 
 	mu    sync.Mutex
 	files map[uint64]watchedFile // the known files, by inode number
@@ -215,10 +217,10 @@ type watchedFile struct {
 }
 
 // watchDisk tracks the growth of the nodes' files until the benchmark ends.
-func watchDisk(c *Processes) *diskWatch {
+func watchDisk(c *harness.Processes) *diskWatch {
 	w := &diskWatch{c: c, parts: map[string]float64{}}
 	stop, done := make(chan struct{}), make(chan struct{})
-	c.t.Cleanup(func() { close(stop); <-done })
+	c.T().Cleanup(func() { close(stop); <-done })
 	go func() {
 		defer close(done)
 		tick := time.NewTicker(100 * time.Millisecond)
@@ -240,7 +242,7 @@ func (w *diskWatch) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	found := map[uint64]watchedFile{}
-	for _, p := range w.c.nodes {
+	for _, p := range w.c.Nodes() {
 		_ = filepath.WalkDir(p.Dir, func(path string, entry os.DirEntry, err error) error {
 			if err != nil || entry.IsDir() {
 				return nil //nolint:nilerr // The node may have deleted the file.
@@ -257,7 +259,7 @@ func (w *diskWatch) look() {
 			if !known {
 				file.part = partOf(p.Dir, path)
 			}
-			w.parts[file.part] += max(0, float64(info.Size()-file.size)) / float64(len(w.c.nodes))
+			w.parts[file.part] += max(0, float64(info.Size()-file.size)) / float64(len(w.c.Nodes()))
 			found[inode] = watchedFile{size: info.Size(), part: file.part}
 			return nil
 		})
@@ -281,7 +283,7 @@ func partOf(dir, path string) string {
 
 // snapshot reports whether any node is writing a snapshot.
 func (w *diskWatch) snapshot() bool {
-	for _, p := range w.c.nodes {
+	for _, p := range w.c.Nodes() {
 		if found, _ := filepath.Glob(filepath.Join(p.Dir, "raft/snapshots/*.tmp")); len(found) > 0 {
 			return true
 		}
@@ -300,20 +302,20 @@ func (w *diskWatch) written() map[string]float64 {
 		parts[part] = bytes
 	}
 	for _, p := range w.c.Up() {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.cmd.Process.Pid))
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
 		if err != nil {
-			w.c.t.Fatal(err)
+			w.c.T().Fatal(err)
 		}
 		for _, name := range []string{"write_bytes", "cancelled_write_bytes"} {
 			found := regexp.MustCompile(`(?m)^` + name + `: (\d+)$`).FindSubmatch(text)
 			bytes, err := strconv.ParseFloat(string(found[1]), 64)
 			if err != nil {
-				w.c.t.Fatal(err)
+				w.c.T().Fatal(err)
 			}
 			if name != "write_bytes" {
 				bytes = -bytes
 			}
-			parts["total"] += bytes / float64(len(w.c.nodes))
+			parts["total"] += bytes / float64(len(w.c.Nodes()))
 		}
 	}
 	return parts

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e"
-	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var (
@@ -30,10 +29,7 @@ const (
 	repeats  = 10  // how often in a row a client sends a query to one node
 )
 
-func TestMain(m *testing.M) {
-	defer e2e.RemoveProgram()
-	testenv.Main(m, 1)
-}
+func TestMain(m *testing.M) { harness.Main(m, 1) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -66,7 +62,7 @@ type run struct {
 	*application
 	t       *testing.T
 	random  *rand.Rand
-	cluster *e2e.Processes
+	cluster *harness.Processes
 	db      *client.Client
 	nodes   []*client.Client // one client for each node; all share the session of db
 
@@ -83,7 +79,7 @@ type row struct {
 func start(t *testing.T, seed uint64) *run {
 	u := &run{t: t, random: rand.New(rand.NewPCG(seed, 0)), versions: map[row][]int{}}
 	u.application = newApplication(u.random)
-	u.cluster = e2e.StartVerified(t, "--sqlite-enabled")
+	u.cluster = harness.StartVerified(t, "--sqlite-enabled")
 	db, err := client.Open(client.Config{Endpoints: []string{u.cluster.Leader().URL}})
 	must(t, err)
 	u.db = db.Arrays()

@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -113,7 +113,7 @@ type httpClient struct {
 	next  int
 }
 
-func (d *httpClient) node() *e2e.Client {
+func (d *httpClient) node() *harness.Client {
 	d.next++
 	return d.nodes[d.next%len(d.nodes)].Client
 }
@@ -251,7 +251,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		return readPoints(ctx, c, r, query)
 	case r.Name != "":
 		item, offset, err := c.Get(ctx, r.Name, query.Encode())
-		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
+		if failure := (*harness.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
 			return failure.Offset, nil
 		}
 		if err == nil {
@@ -277,7 +277,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 	return offset, err
 }
 
-func checked(item e2e.Item) check.Item {
+func checked(item harness.Item) check.Item {
 	t := check.Item{Value: string(item.Value), Revision: item.Revision}
 	if item.ExpiresAt != nil {
 		t.Expires = *item.ExpiresAt
@@ -286,7 +286,7 @@ func checked(item e2e.Item) check.Item {
 }
 
 func (d *httpClient) outcome(err error) (check.Outcome, error) {
-	var failure *e2e.Failure
+	var failure *harness.Failure
 	if errors.As(err, &failure) {
 		return outcomeOf(failure.Status, err)
 	}

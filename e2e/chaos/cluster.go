@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
 	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -155,7 +155,7 @@ func (c *cluster) add(config nodeConfig) (*member, error) {
 		return nil, err
 	}
 	p := &member{
-		Client:   &e2e.Client{URL: "http://" + config.Listen, Key: apiKey, HTTP: c.httpClient()},
+		Client:   &harness.Client{URL: "http://" + config.Listen, Key: apiKey, HTTP: c.httpClient()},
 		platform: c.platform, config: config, log: log,
 		environment: environment{Links: map[string]link{}, Capacity: ampleSpace},
 	}
@@ -261,7 +261,7 @@ func (c *cluster) checkVoters(ctx context.Context, p *member) error {
 }
 
 // votes reports whether view lists p as a voter.
-func votes(view e2e.ClusterView, p *member) bool {
+func votes(view harness.ClusterView, p *member) bool {
 	for _, m := range view.Members {
 		if m.ID == p.config.ID {
 			return m.Voter

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // journal sends the requests of an SQL transaction as the client libraries do. It allows "drafts", which
@@ -19,7 +19,7 @@ import (
 type journal struct {
 	w *worker
 	// node is the node that got the last request. It is nil before the first request.
-	node     *e2e.Client
+	node     *harness.Client
 	position string
 	drafts   []draft
 
@@ -34,7 +34,7 @@ type draft struct {
 
 // errRedone means that journal.redo has resent the earlier statements that a node lacked. It counts as a
 // transient error, so the request that the node had refused is retried.
-var errRedone = &e2e.Failure{Status: http.StatusServiceUnavailable, Message: "the drafts are sent again"}
+var errRedone = &harness.Failure{Status: http.StatusServiceUnavailable, Message: "the drafts are sent again"}
 
 // send is like worker.send for a route under /v1/sql. It also remembers which statements were answered but
 // are not in the log yet (drafts), so that they can be sent again.
@@ -77,7 +77,7 @@ func (j *journal) send(ctx context.Context, route string, body object, out any) 
 
 // redo sends the statements that were answered but are not in the log yet (drafts) again, through c. It
 // returns errRedone if the caller should retry its request.
-func (j *journal) redo(ctx context.Context, c e2e.Client) error {
+func (j *journal) redo(ctx context.Context, c harness.Client) error {
 	if len(j.drafts) == 0 {
 		return wronglyAccepted("a statement that the log has lost")
 	}
@@ -98,7 +98,7 @@ func (j *journal) redo(ctx context.Context, c e2e.Client) error {
 // That is, the statements that the Raft log holds for the transaction differ from the statements for which
 // the client received responses.
 func forked(err error) bool {
-	failure, ok := errors.AsType[*e2e.Failure](err)
+	failure, ok := errors.AsType[*harness.Failure](err)
 	return ok && strings.Contains(failure.Message, "Kiss-Step")
 }
 

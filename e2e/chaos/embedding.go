@@ -14,8 +14,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kissvdb/kissvdb/api/access"
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 )
@@ -78,7 +78,7 @@ func (r *run) startLibrarians(ctx context.Context, working *sync.WaitGroup) {
 
 // unlessCausedByFault returns err if a correct cluster never responds with it.
 func unlessCausedByFault(err error) error {
-	if failure, ok := errors.AsType[*e2e.Failure](err); ok {
+	if failure, ok := errors.AsType[*harness.Failure](err); ok {
 		_, err = outcomeOf(failure.Status, err)
 		return err
 	}

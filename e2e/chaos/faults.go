@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // fault is a kind of fault. Its inject function starts the fault, lets it last for some time, and heals it.
@@ -198,8 +198,8 @@ func fillAll(c *cluster, p *member, r *rand.Rand) error {
 	}
 	never := uint64(1 << 40)
 	err := eventually(recoveryTimeout, "a write to be refused on full disks", func(ctx context.Context) error {
-		_, _, err := p.Put(ctx, "absent", e2e.Put{Value: json.RawMessage("1"), IfRevision: &never})
-		var f *e2e.Failure
+		_, _, err := p.Put(ctx, "absent", harness.Put{Value: json.RawMessage("1"), IfRevision: &never})
+		var f *harness.Failure
 		if !errors.As(err, &f) || f.Status != http.StatusInsufficientStorage {
 			return fmt.Errorf("it answers %w", err)
 		}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // attemptTimeout is how long a worker waits for a response before it retries on the next node.
@@ -132,7 +132,7 @@ func (w *worker) singleTransfer(ctx context.Context) error {
 }
 
 // readAccounts reads the ledger outside a transaction.
-func readAccounts(ctx context.Context, c *e2e.Client, history *check.History, id int) (check.Accounts, error) {
+func readAccounts(ctx context.Context, c *harness.Client, history *check.History, id int) (check.Accounts, error) {
 	called := history.Now()
 	var out accountRows
 	const path = "/v1/sql/query?consistency=linearizable&wait_ms=3000"
@@ -158,7 +158,7 @@ func (w *worker) singleQuery(ctx context.Context) error {
 }
 
 // nextNode returns a client of the next node, with the worker's credential.
-func (w *worker) nextNode() *e2e.Client {
+func (w *worker) nextNode() *harness.Client {
 	c := *w.ledger.node()
 	c.Key = cmp.Or(w.token, c.Key)
 	return &c
@@ -213,7 +213,7 @@ func retry(
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 		offset, err = attempt(limited)
 		cancel()
-		var failure *e2e.Failure
+		var failure *harness.Failure
 		switch {
 		case err == nil:
 			return offset, check.Done, nil
@@ -238,13 +238,13 @@ func retry(
 
 // transient reports whether err may be the result of a fault.
 func transient(err error) bool {
-	var failure *e2e.Failure
+	var failure *harness.Failure
 	statuses := []int{http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusInsufficientStorage}
 	return !errors.As(err, &failure) || slices.Contains(statuses, failure.Status)
 }
 
 // refusedAs reports whether err is a response with this error code or sqlite_code.
 func refusedAs(err error, code string) bool {
-	var failure *e2e.Failure
+	var failure *harness.Failure
 	return errors.As(err, &failure) && (failure.Code == code || failure.SQLiteCode == code)
 }

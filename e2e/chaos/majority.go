@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // This file checks the promise of the liveness phase: a majority of the voters that can reach each other, and that have
@@ -149,7 +149,7 @@ func (ph *phase) probe(ctx context.Context, p *member) error {
 	w.api = &httpClient{nodes: []*member{p}}
 	key := fmt.Sprintf("k%d", w.random.IntN(keys))
 	err := ph.write(ctx, w, check.Write{Name: key, Value: w.value()})
-	if f, ok := errors.AsType[*e2e.Failure](err); ok && f.Status == http.StatusInsufficientStorage && ph.short {
+	if f, ok := errors.AsType[*harness.Failure](err); ok && f.Status == http.StatusInsufficientStorage && ph.short {
 		return ph.write(ctx, w, check.Write{Name: key})
 	}
 	return err

@@ -13,13 +13,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // member is a node of the cluster, across its restarts. Only configure, link and reaches are safe for
 // concurrent use.
 type member struct {
-	*e2e.Client
+	*harness.Client
 	platform platform
 	// config holds the settings for the node's next start.
 	config nodeConfig

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // moveLeader requests a leadership transfer, either to p or to any node.
@@ -35,7 +35,7 @@ func (p *member) addMember(c nodeConfig, voter bool) error {
 func (p *member) remove(id string) error {
 	return eventually(recoveryTimeout, id+" to be removed", func(ctx context.Context) error {
 		_, err := p.Do(ctx, http.MethodDelete, membersPath+"/"+id, nil, nil)
-		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
+		if failure := (*harness.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
 			return nil // an earlier attempt has succeeded
 		}
 		return err
@@ -266,7 +266,7 @@ func startStranger(c *cluster, p *member, r *rand.Rand) error {
 	}
 	defer stranger.release()
 	defer stranger.wipe()
-	if err := stranger.request(http.MethodPut, "/v1/state/k0", e2e.Put{Value: []byte("0")}); err != nil {
+	if err := stranger.request(http.MethodPut, "/v1/state/k0", harness.Put{Value: []byte("0")}); err != nil {
 		return errors.Join(err, stranger.stop())
 	}
 	stranger.downloadBackup()

@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // txOperations returns the operations of a transaction. Consecutive upserts of vectors form a batch.
@@ -33,7 +33,7 @@ func txOperations(writes []check.Write) (operations []map[string]any) {
 
 // readPoints reads vectors into r.Saw. It uses a find if r selects a group, and otherwise a hybrid search
 // that returns all vectors.
-func readPoints(ctx context.Context, c *e2e.Client, r *check.Read, query url.Values) (uint64, error) {
+func readPoints(ctx context.Context, c *harness.Client, r *check.Read, query url.Values) (uint64, error) {
 	route, body := "/search?", map[string]any{
 		"vector": []int{1, 2, 3, 4}, "k": 256, "include_meta": true, "exact": true,
 		"text": "-1", "syntax": "plain", "text_weight": 0.7,

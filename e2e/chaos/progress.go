@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // The faults in this file never overlap with other faults. Each checks that the cluster makes progress
@@ -61,7 +61,7 @@ func writeRefused(p *member, bytes int, timeout time.Duration) error {
 	body := map[string]any{"value": strings.Repeat("x", bytes), "if_revision": 1}
 	return eventually(timeout, fmt.Sprintf("a write of %d bytes", bytes), func(ctx context.Context) error {
 		_, err := p.Do(ctx, http.MethodPut, "/v1/state/absent", body, nil)
-		if f, ok := errors.AsType[*e2e.Failure](err); ok && f.Status == http.StatusConflict {
+		if f, ok := errors.AsType[*harness.Failure](err); ok && f.Status == http.StatusConflict {
 			return nil
 		}
 		return errors.Join(errors.New("the write was not applied"), err)

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -114,7 +114,7 @@ func (w *worker) costlyQuery(ctx context.Context) error {
 	if refusedAs(err, "SQLITE_INTERRUPT") && time.Since(began) >= queryTimeLimit {
 		return nil
 	}
-	if _, responded := errors.AsType[*e2e.Failure](err); responded && !transient(err) || errors.Is(err, errWrongSum) {
+	if _, responded := errors.AsType[*harness.Failure](err); responded && !transient(err) || errors.Is(err, errWrongSum) {
 		return fmt.Errorf("a costly query: %w", err)
 	}
 	return nil
@@ -123,7 +123,7 @@ func (w *worker) costlyQuery(ctx context.Context) error {
 var errWrongSum = errors.New("the sum is wrong")
 
 // sumSeries lets a node add up the numbers from 1 to n, and checks the result.
-func sumSeries(ctx context.Context, c *e2e.Client, n int) error {
+func sumSeries(ctx context.Context, c *harness.Client, n int) error {
 	var out struct{ Rows [1]struct{ Sum int } }
 	body := object{"sql": "SELECT " + sumOfSeries + " AS sum", "params": []int{n}}
 	if _, err := c.Do(ctx, http.MethodPost, "/v1/sql/query", body, &out); err != nil {

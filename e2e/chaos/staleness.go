@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -38,7 +38,7 @@ func (p *member) sample(ctx context.Context) (sample, error) {
 	c.Received = &header
 	sent := time.Now()
 	offset, err := c.Do(ctx, http.MethodGet, "/v1/state/absent", nil, nil)
-	if f, ok := errors.AsType[*e2e.Failure](err); !ok || f.Status != http.StatusNotFound {
+	if f, ok := errors.AsType[*harness.Failure](err); !ok || f.Status != http.StatusNotFound {
 		return sample{}, fmt.Errorf("a read of an absent key on %s: %w", p.config.ID, err)
 	}
 	ms, _ := strconv.ParseInt(header.Get("Kiss-Stale"), 10, 64) // A missing header counts as zero.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // sqlTransaction is an open SQL transaction on the tables of accounts and postings. Its requests go to the
@@ -158,7 +158,7 @@ func (t *sqlTransaction) stumble() error {
 // wronglyAccepted returns a permanent error which reports that a node has accepted something that it should
 // have refused.
 func wronglyAccepted(what string) error {
-	return &e2e.Failure{Status: http.StatusOK, Message: what + " is accepted"}
+	return &harness.Failure{Status: http.StatusOK, Message: what + " is accepted"}
 }
 
 // transfer makes a transfer without reading.

@@ -9,19 +9,19 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // compare verifies that all nodes and the live query have the same data, and returns the stream.
 func (r *run) compare() (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
-	nodes := map[string]*e2e.Client{}
+	nodes := map[string]*harness.Client{}
 	for _, p := range r.cluster.nodes {
 		nodes[p.config.ID] = p.Client
 	}
-	stream, err := e2e.Compare(ctx, nodes)
+	stream, err := harness.Compare(ctx, nodes)
 	if err != nil {
 		return stream, err
 	}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/offline"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
@@ -48,8 +48,8 @@ func (c *cluster) checkWriter(p *member) error {
 		// The node is unreachable, has no leader, or is not in a different cluster.
 		return nil
 	}
-	_, _, err = p.Put(ctx, "absent", e2e.Put{Value: json.RawMessage("1"), IfRevision: new(uint64(1 << 62))})
-	if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusConflict {
+	_, _, err = p.Put(ctx, "absent", harness.Put{Value: json.RawMessage("1"), IfRevision: new(uint64(1 << 62))})
+	if failure := (*harness.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusConflict {
 		return fmt.Errorf("%s takes writes in a second cluster, %s", p.config.ID, view.Cluster)
 	}
 	return nil

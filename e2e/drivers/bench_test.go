@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 var (
@@ -144,7 +144,7 @@ func report(name string, value float64, unit string) {
 
 // BenchmarkTransactions compares three nodes with three servers of PostgreSQL.
 func BenchmarkTransactions(b *testing.B) {
-	url := e2e.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL
+	url := harness.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL
 	keys, err := client.Open(client.Config{Endpoints: []string{url}})
 	if err != nil {
 		b.Fatal(err)
@@ -179,7 +179,7 @@ func BenchmarkTransactions(b *testing.B) {
 // BenchmarkSchemaSize measures writes beside no other tables, and beside 500 tables and 100 views.
 func BenchmarkSchemaSize(b *testing.B) {
 	const clients, tablesPerView = 16, 5
-	db := open(b, "kissvdb", e2e.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL)
+	db := open(b, "kissvdb", harness.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL)
 	createBank(b, db)
 	mustExec(b, db, "CREATE VIEW staff AS SELECT t.*, b.balance AS total FROM tellers t JOIN branches b ON b.id = 1 + t.id % 10",
 		"CREATE TRIGGER pay INSTEAD OF UPDATE ON staff BEGIN UPDATE tellers SET balance = new.balance WHERE id = old.id; END")
@@ -207,7 +207,7 @@ func BenchmarkSchemaSize(b *testing.B) {
 
 // BenchmarkQueries compares a node with the sqlite3 program, on the same file and with the same cache size.
 func BenchmarkQueries(b *testing.B) {
-	node := e2e.StartProcesses(b, 1, "--sqlite-enabled").Leader()
+	node := harness.StartProcesses(b, 1, "--sqlite-enabled").Leader()
 	db := open(b, "kissvdb", node.URL)
 	createBank(b, db)
 	mustExec(b, db, fmt.Sprintf("INSERT INTO history SELECT n %% 10, 1, 1 + abs(random()) %% %d, n %% 1000, NULL FROM %s",

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -108,7 +108,7 @@ func (j jsonb) ofOwner(owner int) (int, error) {
 // BenchmarkFinds compares sorted finds with equivalent queries on PostgreSQL's jsonb, at two collection
 // sizes.
 func BenchmarkFinds(b *testing.B) {
-	db, err := client.Open(client.Config{Endpoints: []string{e2e.StartProcesses(b, 3).Leader().URL}})
+	db, err := client.Open(client.Config{Endpoints: []string{harness.StartProcesses(b, 3).Leader().URL}})
 	if err != nil {
 		b.Fatal(err)
 	}

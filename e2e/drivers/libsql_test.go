@@ -15,7 +15,7 @@ import (
 
 	"github.com/tursodatabase/libsql-client-go/libsql"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // libsqlDB wraps a database or a transaction. Its methods fail the test on an error.
@@ -57,7 +57,7 @@ func (db libsqlDB) want(query string, want int64) {
 
 func TestLibSQL(t *testing.T) {
 	c := startCluster(t, "--sqlite-enabled")
-	proxy := e2e.RoundRobin(t, c.urls())
+	proxy := harness.RoundRobin(t, c.urls())
 	t.Run("own tests", func(t *testing.T) { libsqlOwnTests(t, c.followerURL(), proxy) })
 	t.Run("values", func(t *testing.T) { libsqlValues(t, proxy) })
 	t.Run("batches", func(t *testing.T) { libsqlBatches(t, proxy) })

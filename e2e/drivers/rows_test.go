@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 const (
@@ -109,7 +109,7 @@ func measurePython(b *testing.B, name, url, placeholder string) {
 
 // BenchmarkRows compares how fast one caller reads results from KissVDB and from PostgreSQL.
 func BenchmarkRows(b *testing.B) {
-	url, postgresURL := e2e.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL, startPostgres(b)
+	url, postgresURL := harness.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL, startPostgres(b)
 	c, err := client.Open(client.Config{Endpoints: []string{url}})
 	if err != nil {
 		b.Fatal(err)

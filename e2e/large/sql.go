@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // Both the node and the sqlite3 program run these scripts. rebuildSQL rebuilds a table as docs/SQL.md
@@ -100,7 +100,7 @@ func (r *sqlRun) start(ctx context.Context, port int, options ...string) (*node,
 
 // post sends an SQL request to n, with a statement timeout of one hour.
 func post(ctx context.Context, n *node, path string, body, out any) error {
-	c := e2e.NewClient(n.url)
+	c := harness.NewClient(n.url)
 	defer c.Close()
 	c.Header = http.Header{"Kiss-Statement-Timeout": {"3600000"}}
 	_, err := c.Do(ctx, http.MethodPost, path, body, out)
@@ -113,7 +113,7 @@ func (r *sqlRun) putMeanwhile(ctx context.Context) (stop func() (longest time.Du
 	running, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
-		c := e2e.NewClient(r.node.url)
+		c := harness.NewClient(r.node.url)
 		defer c.Close()
 		var err error
 		for ; err == nil && running.Err() == nil; time.Sleep(50 * time.Millisecond) {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/offline"
@@ -51,8 +51,8 @@ func TestResultsThroughFaults(t *testing.T) {
 	})
 }
 
-func (r *run) options() e2e.Options {
-	return e2e.Options{
+func (r *run) options() harness.Options {
+	return harness.Options{
 		Node: func(cfg *node.Config) {
 			cfg.SQL.Open = true
 			cfg.LogBytes = logBytes

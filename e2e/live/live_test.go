@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
@@ -44,12 +44,12 @@ type run struct {
 	t       *testing.T
 	random  *rand.Rand
 	sql     *grammar.Generator
-	cluster *e2e.Cluster
-	nodes   []*e2e.Member
+	cluster *harness.Cluster
+	nodes   []*harness.Member
 	db      *client.Client
 
 	// victim is the node that is dead or cut off, or nil.
-	victim *e2e.Member
+	victim *harness.Member
 	logs   map[string]*nodeLog // by node id
 
 	queries       []query
@@ -65,7 +65,7 @@ func start(t *testing.T, seed uint64, nodes int) *run {
 	rules, err := grammar.Parse(os.DirFS("testdata"))
 	r.must(err)
 	r.sql = rules.Generator(seed)
-	r.cluster = e2e.Start(t, nodes, r.options())
+	r.cluster = harness.Start(t, nodes, r.options())
 	r.nodes = r.cluster.Running()
 	for _, m := range r.nodes {
 		m.Key = apiKey
@@ -119,7 +119,7 @@ func (r *run) settle() {
 
 // healthy returns a client of a random node other than the victim.
 func (r *run) healthy() *client.Client {
-	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(m *e2e.Member) bool { return m == r.victim })
+	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(m *harness.Member) bool { return m == r.victim })
 	return r.db.At(choose(r.random, nodes).URL)
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // patience limits the wait for an event, and the pauses of an open transaction.
@@ -28,9 +28,9 @@ type subscription struct {
 	offset uint64 // the offset of the latest event on any connection
 
 	// The remaining fields belong to the current connection. stream is nil if there is no connection.
-	stream  *e2e.Stream
+	stream  *harness.Stream
 	cancel  context.CancelFunc
-	node    *e2e.Member
+	node    *harness.Member
 	results []result
 }
 
@@ -67,7 +67,7 @@ func (s *subscription) open() (err error) {
 	bearer := *s.node.Client
 	bearer.Key = s.token
 	s.stream, err = bearer.Live(ctx, query, map[string]any{"statements": statements})
-	if f, ok := errors.AsType[*e2e.Failure](err); ok && f.Status != http.StatusServiceUnavailable {
+	if f, ok := errors.AsType[*harness.Failure](err); ok && f.Status != http.StatusServiceUnavailable {
 		s.checkFailure(f.Message, s.picked...)
 	}
 	return err

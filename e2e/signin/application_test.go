@@ -12,14 +12,11 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e"
-	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
-func TestMain(m *testing.M) {
-	defer e2e.RemoveProgram()
-	testenv.Main(m, 1)
-}
+func TestMain(m *testing.M) { harness.Main(m, 1) }
 
 const apiKey = "the-API-key-of-the-cluster-of-the-poll"
 
@@ -34,8 +31,8 @@ type application struct {
 	t        *testing.T
 	dir, url string
 	provider *provider
-	cluster  *e2e.Processes
-	browser  e2e.Browser
+	cluster  *harness.Processes
+	browser  *browser.Browser
 }
 
 func startApplication(t *testing.T, nodes int, scope string, tokenLifetime time.Duration) *application {
@@ -45,7 +42,7 @@ func startApplication(t *testing.T, nodes int, scope string, tokenLifetime time.
 	t.Cleanup(files.Close)
 	a.url = files.URL + "/"
 	a.provider = startProvider(t, a.url, tokenLifetime)
-	a.cluster = e2e.StartProcesses(t, nodes, "--sqlite-enabled", "--api-key", apiKey,
+	a.cluster = harness.StartProcesses(t, nodes, "--sqlite-enabled", "--api-key", apiKey,
 		"--oidc-sql-set", "poll", "--oidc-issuer", a.provider.issuer, "--oidc-audience", clientID)
 	var urls []string
 	for _, node := range a.cluster.Up() {
@@ -57,7 +54,7 @@ func startApplication(t *testing.T, nodes int, scope string, tokenLifetime time.
 	a.write("public/config.js", fmt.Sprintf("export const nodes = %s, provider = { issuer: %q, client_id: %q, scope: %q };",
 		list, a.provider.issuer, clientID, scope))
 	a.deploy()
-	a.browser = e2e.StartBrowser(t)
+	a.browser = browser.Start(t)
 	return a
 }
 
@@ -84,7 +81,7 @@ func (a *application) deploy() {
 
 // page is the poll in a window of the browser.
 type page struct {
-	e2e.Page
+	*browser.Page
 	t *testing.T
 }
 

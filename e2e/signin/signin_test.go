@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
 // TestDeployAndFailover keeps two pages open while a column is renamed and while each node is killed in turn, so that
@@ -48,7 +48,7 @@ func (a *application) expectStatus(token string, want int) {
 	user := *a.cluster.Up()[0].Client
 	user.Key = token
 	_, err := user.Do(a.t.Context(), http.MethodPost, "/v1/sql/query", map[string]string{"sql": "CALL me"}, nil)
-	if failure, ok := errors.AsType[*e2e.Failure](err); ok && failure.Status == want || err == nil && want == http.StatusOK {
+	if failure, ok := errors.AsType[*harness.Failure](err); ok && failure.Status == want || err == nil && want == http.StatusOK {
 		return
 	}
 	a.t.Fatalf("got %v, want %d", err, want)

@@ -1,10 +1,6 @@
-// Package e2e tests whole clusters: in this process over real TCP
-// and real files, and as processes that are killed and stopped. Every test of
-// a cluster ends by checking that its members are equal.
-package e2e
+package harness
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -15,15 +11,11 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// requestTimeout limits one request of a test.
-const requestTimeout = time.Minute
-
 // Cluster is a clienttest.Cluster with access to the internals that our own tests check.
 type Cluster struct {
-	t     testing.TB
-	log   *tail
-	nodes *clienttest.Cluster
-	// members lists all members in the order in which they were added, including removed members.
+	owner
+	log     *Log
+	nodes   *clienttest.Cluster
 	members []*Member
 }
 
@@ -42,9 +34,7 @@ type Member struct {
 	*Client
 	URL string // the base URL of the API
 
-	cluster *Cluster
-	// removed is set once the member has been removed from the cluster, which excludes it from the final
-	// comparison.
+	owner
 	removed bool
 }
 
@@ -52,20 +42,20 @@ type Member struct {
 // heals the network, compares all running members and stops them.
 func Start(t testing.TB, n int, options ...Options) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, log: newTail(t)}
+	c := &Cluster{owner: owner{t}, log: NewLog(t)}
 	var own Options
 	if len(options) > 0 {
 		own = options[0]
 	}
-	o := clienttest.Options{Logger: c.log.logger()}
+	o := clienttest.Options{Logger: c.log.Logger()}
 	o.Node = func(cfg *node.Config) {
-		cfg.RequestTimeout = requestTimeout
+		cfg.RequestTimeout = RequestTimeout
 		if own.Node != nil {
 			own.Node(cfg)
 		}
 	}
 	o.API = func(cfg *api.Config) {
-		cfg.RequestTimeout = requestTimeout
+		cfg.RequestTimeout = RequestTimeout
 		if own.API != nil {
 			own.API(cfg)
 		}
@@ -94,11 +84,27 @@ func (c *Cluster) Join(id string) *Member {
 }
 
 func (c *Cluster) add(node *clienttest.Member) *Member {
-	m := &Member{Member: node, Client: NewClient(node.URL), URL: node.URL, cluster: c}
+	m := &Member{Member: node, Client: NewClient(node.URL), URL: node.URL, owner: c.owner}
 	c.t.Cleanup(m.Client.Close)
 	c.members = append(c.members, m)
 	return m
 }
+
+// Members returns all members in the order in which they were added, including removed members.
+func (c *Cluster) Members() []*Member { return slices.Clone(c.members) }
+
+// Log returns the log that all members share.
+func (c *Cluster) Log() *Log { return c.log }
+
+// WaitReady waits until every running member is ready.
+func (c *Cluster) WaitReady() {
+	c.t.Helper()
+	c.nodes.WaitReady()
+}
+
+// SetRemoved notes whether m is outside the cluster, for example because it has been removed or has halted. Such a
+// member does not count as running, and is left out of the final comparison.
+func (m *Member) SetRemoved(removed bool) { m.removed = removed }
 
 // Partition cuts a member off from all others, both ways.
 func (c *Cluster) Partition(m *Member) { c.nodes.Partition(m.Member) }
@@ -144,7 +150,7 @@ func (c *Cluster) Followers() []*Member {
 func (c *Cluster) WaitApplied(offset uint64) {
 	c.t.Helper()
 	for _, m := range c.Running() {
-		c.wait(fmt.Sprintf("%s at offset %d", m.ID, offset), func() error {
+		c.WaitFor(fmt.Sprintf("%s at offset %d", m.ID, offset), func() error {
 			if at := m.Node.Offset(); at < offset {
 				return fmt.Errorf("at offset %d", at)
 			}
@@ -163,26 +169,12 @@ func (c *Cluster) finish() {
 	}
 }
 
-// must fails the test on an error.
-func (c *Cluster) must(err error) {
+// CutOffFollower partitions a follower after it has applied all writes, and waits until it is stale.
+func (c *Cluster) CutOffFollower() (leader, stale *Member) {
 	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// wait calls check until it returns nil.
-func (c *Cluster) wait(what string, check func() error) {
-	c.t.Helper()
-	clienttest.WaitFor(c.t, what, check)
-}
-
-// ctx returns the context for one request of a test.
-func (c *Cluster) ctx() context.Context { return requestContext(c.t) }
-
-// requestContext returns a context that ends with the test, or after requestTimeout.
-func requestContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	t.Cleanup(cancel)
-	return ctx
+	leader, followers := c.Roles()
+	c.WaitApplied(leader.Node.Offset())
+	c.Partition(followers[0])
+	followers[0].WaitStale(true)
+	return leader, followers[0]
 }

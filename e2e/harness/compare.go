@@ -1,4 +1,4 @@
-package e2e
+package harness
 
 import (
 	"context"
@@ -16,13 +16,14 @@ import (
 // log and the same stream up to it, byte for byte. It waits for lagging nodes until ctx ends,
 // and returns the longest stream.
 func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err error) {
-	return compareAs(ctx, nodes, eventText)
+	return compareAs(ctx, nodes, EventText)
 }
 
 // An eventForm returns the form in which an event is kept until the streams are compared.
 type eventForm func(Event) string
 
-func eventText(e Event) string { return e.Raw }
+// EventText keeps the exact bytes of an event.
+func EventText(e Event) string { return e.Raw }
 
 // eventDigest saves the memory for the text, which can amount to hundreds of megabytes per node.
 func eventDigest(e Event) string { return fmt.Sprintf("%016x", xxhash.Sum64String(e.Raw)) }
@@ -30,7 +31,7 @@ func eventDigest(e Event) string { return fmt.Sprintf("%016x", xxhash.Sum64Strin
 // compareAs is like Compare, but compares and returns the events in the given form.
 func compareAs(ctx context.Context, nodes map[string]*Client, form eventForm) (stream string, err error) {
 	var asked Checksum
-	err = poll(ctx, func() error {
+	err = Poll(ctx, func() error {
 		for _, c := range nodes {
 			_, err := c.Do(ctx, http.MethodPost, "/v1/cluster/checksum", nil, &asked)
 			return err
@@ -43,14 +44,14 @@ func compareAs(ctx context.Context, nodes map[string]*Client, form eventForm) (s
 	streams := map[string]string{}
 	floors := map[string]uint64{}
 	for id, c := range nodes {
-		if err := poll(ctx, func() error { return checkChecksum(ctx, c, asked) }); err != nil {
+		if err := Poll(ctx, func() error { return CheckChecksum(ctx, c, asked) }); err != nil {
 			return "", fmt.Errorf("%s's checksum at index %d: %w", id, asked.Index, err)
 		}
 		var events string
 		var floor uint64
 		// Retry, because a node that finds damaged data closes the stream and is then rebuilt.
-		err := poll(ctx, func() (err error) {
-			events, floor, err = readStream(ctx, c, asked.Offset, form)
+		err := Poll(ctx, func() (err error) {
+			events, floor, err = ReadStream(ctx, c, asked.Offset, form)
 			return err
 		})
 		if err != nil {
@@ -73,9 +74,9 @@ func compareAs(ctx context.Context, nodes map[string]*Client, form eventForm) (s
 	return stream, err
 }
 
-// poll calls check until it returns nil or errDiffer, or ctx is done. The pause between calls is 5 ms plus
+// Poll calls check until it returns nil or errDiffer, or ctx is done. The pause between calls is 5 ms plus
 // 1% of the elapsed time, and at most 105 ms.
-func poll(ctx context.Context, check func() error) error {
+func Poll(ctx context.Context, check func() error) error {
 	for start := time.Now(); ; {
 		err := check()
 		if err == nil || errors.Is(err, errDiffer) {
@@ -89,21 +90,22 @@ func poll(ctx context.Context, check func() error) error {
 	}
 }
 
-// compareNodes fails t unless all nodes have the same data.
-func compareNodes(t testing.TB, nodes map[string]*Client) {
+// CompareNodes fails t unless all nodes have the same data.
+func CompareNodes(t testing.TB, nodes map[string]*Client) {
 	t.Helper()
-	if _, err := compareAs(requestContext(t), nodes, eventDigest); err != nil {
+	if _, err := compareAs(RequestContext(t), nodes, eventDigest); err != nil {
 		t.Error(err)
 	}
 }
 
 var errDiffer = errors.New("nodes differ")
 
-var errNotYet = errors.New("not yet")
+// ErrNotYet is the result of a check whose condition does not hold yet.
+var ErrNotYet = errors.New("not yet")
 
-// checkChecksum compares the node's checksum at want.Index with want. It returns errNotYet if the node has
+// CheckChecksum compares the node's checksum at want.Index with want. It returns ErrNotYet if the node has
 // not computed that checksum yet.
-func checkChecksum(ctx context.Context, c *Client, want Checksum) error {
+func CheckChecksum(ctx context.Context, c *Client, want Checksum) error {
 	var sums []Checksum
 	if _, err := c.Do(ctx, http.MethodGet, "/v1/cluster/checksum", nil, &sums); err != nil {
 		return err
@@ -117,12 +119,12 @@ func checkChecksum(ctx context.Context, c *Client, want Checksum) error {
 		}
 		return nil
 	}
-	return errNotYet
+	return ErrNotYet
 }
 
-// readStream returns all events that the node retains up to offset in the given form, and the offset of the
+// ReadStream returns all events that the node retains up to offset in the given form, and the offset of the
 // first retained event.
-func readStream(ctx context.Context, c *Client, offset uint64, form eventForm) (events string, floor uint64, err error) {
+func ReadStream(ctx context.Context, c *Client, offset uint64, form eventForm) (events string, floor uint64, err error) {
 	if offset == 0 {
 		return "", 1, nil
 	}
@@ -163,9 +165,9 @@ func (c *Cluster) compare() {
 	if len(nodes) == 0 {
 		return
 	}
-	compareNodes(c.t, nodes)
+	CompareNodes(c.t, nodes)
 	type position struct{ head, chain uint64 }
-	c.wait("equal hash chains", func() error {
+	c.WaitFor("equal hash chains", func() error {
 		positions := map[position][]string{}
 		for _, m := range c.Running() {
 			at := position{m.Node.Events().Head(), m.Node.Events().Chain()}

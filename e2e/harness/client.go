@@ -1,4 +1,4 @@
-package e2e
+package harness
 
 import (
 	"bufio"
@@ -76,14 +76,15 @@ type Put struct {
 // the Kiss-Offset header, even if the error is a *Failure. After any other error, the outcome of a write is
 // unknown.
 func (c *Client) Do(ctx context.Context, method, path string, body, out any) (uint64, error) {
-	resp, err := c.roundTrip(ctx, method, path, body)
+	resp, err := c.RoundTrip(ctx, method, path, body)
 	if err != nil {
 		return 0, err
 	}
 	return c.decode(resp, out)
 }
 
-func (c *Client) roundTrip(ctx context.Context, method, path string, body any) (*http.Response, error) {
+// RoundTrip is like Do, but returns the response, whose body the caller must close.
+func (c *Client) RoundTrip(ctx context.Context, method, path string, body any) (*http.Response, error) {
 	var reader io.Reader
 	if body != nil {
 		b, err := json.Marshal(body)
@@ -116,7 +117,7 @@ func (c *Client) decode(resp *http.Response, out any) (uint64, error) {
 	if c.Received != nil {
 		*c.Received = resp.Header
 	}
-	offset, err := headerOffset(resp.Header)
+	offset, err := HeaderOffset(resp.Header)
 	if err != nil {
 		return 0, err
 	}
@@ -133,7 +134,8 @@ func (c *Client) decode(resp *http.Response, out any) (uint64, error) {
 	return offset, json.Unmarshal(raw, out)
 }
 
-func headerOffset(h http.Header) (uint64, error) {
+// HeaderOffset returns the value of the Kiss-Offset header, or 0 if the header is missing.
+func HeaderOffset(h http.Header) (uint64, error) {
 	v := h.Get("Kiss-Offset")
 	if v == "" {
 		return 0, nil
@@ -144,28 +146,28 @@ func headerOffset(h http.Header) (uint64, error) {
 // Put writes a key and returns the item (without value) and its offset.
 func (c *Client) Put(ctx context.Context, key string, p Put) (Item, uint64, error) {
 	var item Item
-	offset, err := c.Do(ctx, http.MethodPut, statePath(key), p, &item)
+	offset, err := c.Do(ctx, http.MethodPut, StatePath(key), p, &item)
 	return item, offset, err
 }
 
 // Set writes a value that is a JSON string.
 func (c *Client) Set(ctx context.Context, key, value string) (Item, uint64, error) {
 	var item Item
-	offset, err := c.Do(ctx, http.MethodPut, statePath(key), map[string]string{"value": value}, &item)
+	offset, err := c.Do(ctx, http.MethodPut, StatePath(key), map[string]string{"value": value}, &item)
 	return item, offset, err
 }
 
 // Get reads a key. The query is a URL query string, such as "min_offset=3" or "consistency=linearizable".
 func (c *Client) Get(ctx context.Context, key, query string) (Item, uint64, error) {
 	var item Item
-	offset, err := c.Do(ctx, http.MethodGet, statePath(key)+"?"+query, nil, &item)
+	offset, err := c.Do(ctx, http.MethodGet, StatePath(key)+"?"+query, nil, &item)
 	return item, offset, err
 }
 
 // Delete removes a key and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string) (bool, uint64, error) {
 	var out struct{ Deleted bool }
-	offset, err := c.Do(ctx, http.MethodDelete, statePath(key), nil, &out)
+	offset, err := c.Do(ctx, http.MethodDelete, StatePath(key), nil, &out)
 	return out.Deleted, offset, err
 }
 
@@ -176,7 +178,8 @@ func (c *Client) List(ctx context.Context, query url.Values) ([]Item, uint64, er
 	return items, offset, err
 }
 
-func statePath(key string) string { return "/v1/state/" + url.PathEscape(key) }
+// StatePath returns the path of a key in the API.
+func StatePath(key string) string { return "/v1/state/" + url.PathEscape(key) }
 
 // Event is one event of a stream, with its exact bytes.
 type Event struct {
@@ -216,7 +219,7 @@ func (c *Client) Stream(ctx context.Context, since uint64) (*Stream, error) {
 
 // Live opens /v1/sql/live with a URL query string. The stream is closed when ctx is done.
 func (c *Client) Live(ctx context.Context, query string, body any) (*Stream, error) {
-	resp, err := c.roundTrip(ctx, http.MethodPost, "/v1/sql/live?"+query, body)
+	resp, err := c.RoundTrip(ctx, http.MethodPost, "/v1/sql/live?"+query, body)
 	if err != nil {
 		return nil, err
 	}
@@ -260,6 +263,12 @@ func (s *Stream) Next() (Event, error) {
 			return Event{}, fmt.Errorf("unknown field in stream: %q", line)
 		}
 	}
+}
+
+// Drain discards the rest of the stream, and returns the error with which it has broken off, if any.
+func (s *Stream) Drain() error {
+	_, err := io.Copy(io.Discard, s.body)
+	return err
 }
 
 // Close ends the stream.

@@ -1,4 +1,5 @@
-package e2e
+// Package browser controls a headless Chromium for the tests of web pages.
+package browser
 
 import (
 	"bufio"
@@ -7,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -14,17 +16,18 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
-// chromium is a headless browser. It reads DevTools protocol commands from one pipe and writes responses
+// Browser is a headless browser. It reads DevTools protocol commands from one pipe and writes responses
 // and events to another. Each message ends with a zero byte.
-type chromium struct {
+type Browser struct {
 	t       *testing.T
 	mu      sync.Mutex
 	to      *os.File
 	last    int
 	waiting map[int]chan devtools
-	tabs    map[string]*tab // the open tabs, by session id
+	tabs    map[string]*Page // the open tabs, by session id
 }
 
 // devtools is a message of the DevTools protocol: a command, a response or an event.
@@ -37,9 +40,9 @@ type devtools struct {
 	Error   json.RawMessage `json:"error,omitempty"`
 }
 
-// startChromium starts a browser that runs until t ends, and skips t if none is
+// Start starts a browser that runs until t ends, and skips t if none is
 // installed. Names other than localhost do not resolve in it.
-func startChromium(t *testing.T) *chromium {
+func Start(t *testing.T) *Browser {
 	t.Helper()
 	program, err := exec.LookPath("chromium")
 	if err != nil {
@@ -62,14 +65,14 @@ func startChromium(t *testing.T) *chromium {
 	// Chromium expects the pipes as file descriptors 3 and 4.
 	cmd.ExtraFiles = []*os.File{theirs, theirsToo}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	log := newTail(t)
+	log := harness.NewLog(t)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	theirs.Close()
 	theirsToo.Close()
-	b := &chromium{t: t, to: to, waiting: map[int]chan devtools{}, tabs: map[string]*tab{}}
+	b := &Browser{t: t, to: to, waiting: map[int]chan devtools{}, tabs: map[string]*Page{}}
 	go b.receive(from)
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
@@ -80,7 +83,7 @@ func startChromium(t *testing.T) *chromium {
 	return b
 }
 
-func (b *chromium) receive(from *os.File) {
+func (b *Browser) receive(from *os.File) {
 	defer from.Close()
 	for r := bufio.NewReader(from); ; {
 		text, err := r.ReadBytes(0)
@@ -103,7 +106,7 @@ func (b *chromium) receive(from *os.File) {
 }
 
 // do sends a command and decodes the answer into result, unless that is nil.
-func (b *chromium) do(session, method string, params map[string]any, result any) {
+func (b *Browser) do(session, method string, params map[string]any, result any) {
 	b.t.Helper()
 	answer := make(chan devtools, 1)
 	encoded, err := json.Marshal(params)
@@ -135,27 +138,27 @@ func (b *chromium) do(session, method string, params map[string]any, result any)
 				b.t.Fatal(err)
 			}
 		}
-	case <-time.After(requestTimeout):
+	case <-time.After(harness.RequestTimeout):
 		b.t.Fatalf("chromium does not answer %s %s", method, encoded)
 	}
 }
 
-// tab is an open page.
-type tab struct {
-	*chromium
+// Page is an open page.
+type Page struct {
+	*Browser
 	session string
 	console []string // guarded by mu
 	loads   int      // how often a page has finished loading; guarded by mu
 }
 
-// open opens a page in a window of its own, and returns when it has loaded.
-func (b *chromium) open(url string) *tab {
+// Open opens a page in a window of its own, and returns when it has loaded.
+func (b *Browser) Open(url string) *Page {
 	b.t.Helper()
 	var target struct{ TargetID string }
 	b.do("", "Target.createTarget", map[string]any{"url": "about:blank", "newWindow": true}, &target)
 	var attached struct{ SessionID string }
 	b.do("", "Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &attached)
-	page := &tab{chromium: b, session: attached.SessionID}
+	page := &Page{Browser: b, session: attached.SessionID}
 	b.mu.Lock()
 	b.tabs[page.session] = page
 	b.mu.Unlock()
@@ -164,19 +167,34 @@ func (b *chromium) open(url string) *tab {
 	}
 	b.do(page.session, "Page.navigate", map[string]any{"url": url}, nil)
 	clienttest.WaitFor(b.t, "the browser to load "+url, func() error {
-		if state := page.eval("location.protocol + document.readyState"); strings.HasPrefix(state, "about:") || !strings.HasSuffix(state, "complete") {
+		if state := page.Eval("location.protocol + document.readyState"); strings.HasPrefix(state, "about:") || !strings.HasSuffix(state, "complete") {
 			return fmt.Errorf("it is %s", state)
 		}
 		return nil
 	})
 	if page.interrupted() {
-		page.reload()
+		page.Reload()
 	}
 	return page
 }
 
+// T returns the test that has started the browser.
+func (b *Browser) T() *testing.T { return b.t }
+
+// DenyDownloads keeps the browser from saving files.
+func (b *Browser) DenyDownloads() {
+	b.t.Helper()
+	b.do("", "Browser.setDownloadBehavior", map[string]any{"behavior": "deny"}, nil)
+}
+
+// Send sends a command of the DevTools protocol to the page, and waits for its answer.
+func (p *Page) Send(method string, params map[string]any) {
+	p.t.Helper()
+	p.do(p.session, method, params, nil)
+}
+
 // load calls leave, which must navigate away from the page, and waits until the next page has loaded.
-func (p *tab) load(leave func()) {
+func (p *Page) load(leave func()) {
 	p.t.Helper()
 	loads := func() int {
 		p.mu.Lock()
@@ -193,8 +211,8 @@ func (p *tab) load(leave func()) {
 	})
 }
 
-// reload reloads the page, and returns when it has loaded.
-func (p *tab) reload() {
+// Reload reloads the page, and returns when it has loaded.
+func (p *Page) Reload() {
 	p.t.Helper()
 	for range 10 {
 		p.load(func() { p.do(p.session, "Page.reload", nil, nil) })
@@ -207,7 +225,7 @@ func (p *tab) reload() {
 
 // interrupted reports whether the browser has cancelled requests because a network
 // interface has changed, as when a container starts. If so, it clears the console.
-func (p *tab) interrupted() bool {
+func (p *Page) interrupted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	changed := strings.Contains(strings.Join(p.console, "\n"), "ERR_NETWORK_CHANGED")
@@ -219,7 +237,7 @@ func (p *tab) interrupted() bool {
 
 // notice handles a DevTools event: it records console output and accepts dialogs. Recorded errors begin
 // with "error: ".
-func (p *tab) notice(m devtools) {
+func (p *Page) notice(m devtools) {
 	var event struct {
 		Type  string // the console method that the page called
 		Args  []struct{ Value any }
@@ -256,16 +274,23 @@ func (p *tab) notice(m devtools) {
 	p.console = append(p.console, line)
 }
 
-// lines returns what the console has shown so far.
-func (p *tab) lines() []string {
+// Lines returns what the console has shown so far.
+func (p *Page) Lines() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return append([]string(nil), p.console...)
 }
 
-// eval evaluates a JavaScript expression, which must yield a string or a promise of a string, and returns
+// ForgetLines removes the lines that contain text from the result of Lines.
+func (p *Page) ForgetLines(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.console = slices.DeleteFunc(p.console, func(line string) bool { return strings.Contains(line, text) })
+}
+
+// Eval evaluates a JavaScript expression, which must yield a string or a promise of a string, and returns
 // that string.
-func (p *tab) eval(expression string) string {
+func (p *Page) Eval(expression string) string {
 	p.t.Helper()
 	var answer struct {
 		Result           struct{ Value any }
@@ -278,16 +303,16 @@ func (p *tab) eval(expression string) string {
 	return fmt.Sprint(answer.Result.Value)
 }
 
-// setWindow changes the state of the page's window. The page is hidden while the state is "minimized".
-func (p *tab) setWindow(state string) {
+// SetWindow changes the state of the page's window. The page is hidden while the state is "minimized".
+func (p *Page) SetWindow(state string) {
 	p.t.Helper()
 	var window struct{ WindowID int }
 	p.do(p.session, "Browser.getWindowForTarget", nil, &window)
 	p.do("", "Browser.setWindowBounds", map[string]any{"windowId": window.WindowID, "bounds": map[string]any{"windowState": state}}, nil)
 }
 
-// press sends a key press to the focused element.
-func (p *tab) press(key string) {
+// Press sends a key press to the focused element.
+func (p *Page) Press(key string) {
 	p.t.Helper()
 	down := map[string]any{"type": "keyDown", "key": key}
 	if key == "Enter" {
@@ -297,8 +322,8 @@ func (p *tab) press(key string) {
 	p.do(p.session, "Input.dispatchKeyEvent", map[string]any{"type": "keyUp", "key": key}, nil)
 }
 
-// write types text into the focused element.
-func (p *tab) write(text string) {
+// Type types text into the focused element.
+func (p *Page) Type(text string) {
 	p.t.Helper()
 	p.do(p.session, "Input.insertText", map[string]any{"text": text}, nil)
 }

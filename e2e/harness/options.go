@@ -1,0 +1,41 @@
+package harness
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// SmallLogs returns options that make nodes take snapshots often and keep few log entries. The functions in
+// changes adjust the configuration further.
+func SmallLogs(changes ...func(*node.Config)) Options {
+	return Options{
+		Node: func(cfg *node.Config) {
+			cfg.SnapshotInterval, cfg.Events.SegmentBytes = 50*time.Millisecond, 4<<10
+			for _, change := range changes {
+				change(cfg)
+			}
+		},
+		Hooks: func(_ string, h *node.Hooks) { h.SnapshotEntries, h.TrailingLogs, h.ManyKeys = SnapshotEntries, 20, 1 },
+	}
+}
+
+// SnapshotEntries is the number of log entries between snapshots under SmallLogs.
+const SnapshotEntries = 50
+
+// QuicklyStale makes nodes stale after one second instead of ten.
+func QuicklyStale(_ string, h *node.Hooks) { h.StaleAfter = time.Second }
+
+// StartWithFormat starts three nodes. At each of its starts, n3 claims the record format that format holds.
+func StartWithFormat(t *testing.T, format *atomic.Uint64) *Cluster {
+	return Start(t, 3, Options{
+		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(id string, h *node.Hooks) {
+			if id == "n3" {
+				h.Format = format.Load()
+			}
+		},
+	})
+}
