@@ -11,7 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/release"
-	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/e2e/harness/wan"
 )
 
 // These are the messages that a node logs when it installs a snapshot, and when it deletes its SQL database for it.

@@ -21,7 +21,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/release"
 	"github.com/kissvdb/kissvdb/e2e/harness/sets"
-	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/e2e/harness/wan"
 )
 
 // apidiff reports the incompatible changes of a Go package.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
 	"github.com/kissvdb/kissvdb/e2e/check"
-	"github.com/kissvdb/kissvdb/e2e/disk"
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
 	"github.com/kissvdb/kissvdb/node"
 )
 

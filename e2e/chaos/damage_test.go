@@ -12,7 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/check"
-	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
 )
 
 // plainDisks is a platform that runs the nodes as processes on the real file system, without simulated

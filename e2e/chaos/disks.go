@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
 )
 
 // diskFaults lists the faults that need a simulated disk.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 

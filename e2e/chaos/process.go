@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/disk"
-	"github.com/kissvdb/kissvdb/e2e/simnet"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness/simnet"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/simnet"
+	"github.com/kissvdb/kissvdb/e2e/harness/simnet"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/e2e/simnet"
+	"github.com/kissvdb/kissvdb/e2e/harness/simnet"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"

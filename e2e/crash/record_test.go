@@ -12,7 +12,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/harness/disk"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/backlog"
+	"github.com/kissvdb/kissvdb/e2e/harness/backlog"
 )
 
 const (

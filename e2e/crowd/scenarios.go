@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/backlog"
+	"github.com/kissvdb/kissvdb/e2e/harness/backlog"
 )
 
 const (

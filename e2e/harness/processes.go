@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/e2e/harness/wan"
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness/corpus"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/backlog"
-	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness/backlog"
+	"github.com/kissvdb/kissvdb/e2e/harness/corpus"
 )
 
 const megabyte = 1_000_000

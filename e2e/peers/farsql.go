@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/e2e/harness/wan"
 )
 
 // measureFarSQL measures SQL inserts with a round trip of 80 ms between the nodes.

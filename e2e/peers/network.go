@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/e2e/harness/wan"
 )
 
 const (

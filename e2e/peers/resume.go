@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/backlog"
+	"github.com/kissvdb/kissvdb/e2e/harness/backlog"
 )
 
 // measureResume kills the leader, and measures the time until streams that resume on the other nodes have

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/wan"
+	"github.com/kissvdb/kissvdb/e2e/harness/wan"
 )
 
 // An uploadTrial sends equal requests at the same moment to the leader, over one HTTP/2 connection.

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness/corpus"
 )
 
 // These sizes make a request take 5 to 20 ms of processor time. With cheaper requests, the generator would

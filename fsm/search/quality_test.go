@@ -14,7 +14,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/kissvdb/kissvdb/e2e/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness/corpus"
 )
 
 // TestCranfield checks the quality of the ranking on the Cranfield collection, which is in the
