@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	textPeers = flag.String("textpeers", "", "the program e2e/textpeers, which the benchmarks of text search need")
+	textPeers = flag.String("textpeers", "", "the program e2e/benchmarks/textpeers, which the benchmarks of text search need")
 	cranfield = flag.String("cranfield", "", "the directory of the Cranfield collection")
 )
 
@@ -252,7 +252,7 @@ func (t texts) forms() string {
 	return t.language
 }
 
-// peer returns a ranker for one of the search engines in e2e/textpeers. It builds the engine's index in dir
+// peer returns a ranker for one of the search engines in e2e/benchmarks/textpeers. It builds the engine's index in dir
 // if the index does not exist yet.
 func (t texts) peer(b *testing.B, engine, dir string) ranker {
 	if *textPeers == "" {

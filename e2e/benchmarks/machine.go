@@ -29,7 +29,7 @@ func describeMachine() (*machine, error) {
 		&m.System:    `uname -sr | cut -d . -f 1,2`,
 		&m.Disk:      `df --output=fstype "${TMPDIR:-/tmp}" | tail -n 1`,
 		&m.Load:      `cut -d ' ' -f 1 /proc/loadavg`,
-		&m.Etcd:      `go list -C e2e/peers -m -f '{{.Version}}' go.etcd.io/etcd/server/v3 | tr -d v`,
+		&m.Etcd:      `go list -C e2e/benchmarks/peers -m -f '{{.Version}}' go.etcd.io/etcd/server/v3 | tr -d v`,
 		&m.Hnswlib:   `dpkg-query --show --showformat '${source:Upstream-Version}' libhnswlib-dev`,
 		&m.Xapian:    `dpkg-query --show --showformat '${source:Upstream-Version}' libxapian-dev`,
 		&m.SQLite:    `dpkg-query --show --showformat '${source:Upstream-Version}' libsqlite3-dev`,

@@ -47,7 +47,7 @@ func (p programs) text(pattern string, runs int) command {
 		option("keys", p.size.keys), option("textpeers", p.path("textpeers")), option("cranfield", p.cranfield))
 }
 
-// peersWith returns a command that runs a mode of e2e/peers with the given options.
+// peersWith returns a command that runs a mode of e2e/benchmarks/peers with the given options.
 func (p programs) peersWith(mode string, runs int, options ...string) command {
 	args := []string{p.path("peers"), option("kissvdb", p.path("kissvdb")), option("count", runs)}
 	return command{args: slices.Concat(args, options, []string{mode})}

@@ -16,7 +16,7 @@ const value = () => Buffer.from(crypto.getRandomValues(new Uint8Array(192))).toS
 
 /** @type {() => Promise<Calls>} */
 async function kissvdb() {
-  const { KissVDB } = await load('../../../api/client/js/kissvdb.js');
+  const { KissVDB } = await load('../../../../api/client/js/kissvdb.js');
   const db = new KissVDB([`http://${address}`]);
   return { put: key => db.put(key, value()), get: key => db.get(key) };
 }

@@ -95,8 +95,8 @@ type script struct {
 
 var scripts = []script{
 	// Node takes seconds to compile a client's hot paths.
-	{"node", "node", "e2e/peers/scripts/load.mjs", 4 * time.Second},
-	{"python", "/usr/bin/python3", "e2e/peers/scripts/load.py", warmUp},
+	{"node", "node", "e2e/benchmarks/peers/scripts/load.mjs", 4 * time.Second},
+	{"python", "/usr/bin/python3", "e2e/benchmarks/peers/scripts/load.py", warmUp},
 }
 
 func (s script) measure(ctx context.Context, to *cluster, operation string, callers int) error {

@@ -1,4 +1,4 @@
-module github.com/kissvdb/kissvdb/e2e/peers
+module github.com/kissvdb/kissvdb/e2e/benchmarks/peers
 
 go 1.26.0
 
@@ -72,4 +72,4 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-replace github.com/kissvdb/kissvdb => ../..
+replace github.com/kissvdb/kissvdb => ../../..
