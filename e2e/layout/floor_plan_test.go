@@ -1,4 +1,4 @@
-package e2e
+package layout
 
 import (
 	"bytes"
@@ -95,6 +95,7 @@ var floorPlan = map[string][]string{
 	"e2e/harness/simnet":  {},
 	"e2e/harness/wan":     {},
 	"e2e/large":           {"api/client", "e2e/harness", "fsm/vector/kernel", "internal/durable"},
+	"e2e/layout":          {},
 	"e2e/live":            {},
 	"e2e/mutation":        {},
 	"e2e/requests": {
@@ -271,11 +272,11 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
 		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "api/openid/openidtest",
-		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "e2e/harness/corpus",
-		"e2e/harness/browser", "e2e/harness/release", "e2e/harness/sets", "e2e/requests/grammar", "e2e/harness/wan", "fsm",
-		"fsm/record", "internal/durable", "internal/fault", "internal/ports", "internal/sqltext", "internal/task",
-		"node", "node/archive", "node/embedding/embeddingtest", "node/integrity", "node/offline", "replication",
-		"replication/failpoint",
+		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results",
+		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "e2e/harness/wan",
+		"e2e/requests/grammar", "fsm", "fsm/record", "internal/durable", "internal/fault", "internal/ports",
+		"internal/sqltext", "internal/task", "node", "node/archive", "node/embedding/embeddingtest", "node/integrity",
+		"node/offline", "replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e/harness"},
 	"e2e/clients": {
@@ -283,9 +284,11 @@ var testImports = map[string][]string{
 		"node/embedding/embeddingtest",
 	},
 	"e2e/crash": {
-		"e2e/harness/disk", "e2e/harness/simnet", "fsm", "fsm/event", "fsm/record", "fsm/state", "internal/space", "node",
-		"node/nodetest", "replication",
+		"e2e/harness/disk", "e2e/harness/simnet", "fsm", "fsm/event", "fsm/record", "fsm/state", "internal/space",
+		"node", "node/nodetest", "replication",
 	},
+	"e2e/harness/wan": {"internal/ports"},
+	"e2e/layout":      {"e2e/harness"},
 	"e2e/live": {
 		"api", "api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/requests/grammar", "node",
 		"node/archive", "node/offline",
@@ -293,17 +296,16 @@ var testImports = map[string][]string{
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
-	"e2e/thirdparty":  {"api/client/sqldriver", "e2e/harness"},
-	"e2e/harness/wan": {"internal/ports"},
-	"fsm":             {"fsm/sqlite/syntax"},
-	"fsm/doc":         {"e2e/harness/corpus", "internal/resources"},
-	"fsm/search":      {"e2e/harness/corpus"},
-	"node":            {"internal/ports", "node/archive", "node/nodetest"},
-	"node/backup":     {"fsm/event", "fsm/plan", "internal/space", "node", "node/nodetest", "node/offline"},
-	"node/embedding":  {"api/access", "e2e/harness/simnet", "node/embedding/embeddingtest", "node/nodetest"},
-	"node/offline":    {"node", "node/nodetest"},
-	"node/reserve":    {"fsm/doc", "fsm/event", "fsm/filter", "fsm/search"},
-	"replication":     {"e2e/harness/simnet", "internal/ports", "replication/replay"},
+	"e2e/thirdparty": {"api/client/sqldriver", "e2e/harness"},
+	"fsm":            {"fsm/sqlite/syntax"},
+	"fsm/doc":        {"e2e/harness/corpus", "internal/resources"},
+	"fsm/search":     {"e2e/harness/corpus"},
+	"node":           {"internal/ports", "node/archive", "node/nodetest"},
+	"node/backup":    {"fsm/event", "fsm/plan", "internal/space", "node", "node/nodetest", "node/offline"},
+	"node/embedding": {"api/access", "e2e/harness/simnet", "node/embedding/embeddingtest", "node/nodetest"},
+	"node/offline":   {"node", "node/nodetest"},
+	"node/reserve":   {"fsm/doc", "fsm/event", "fsm/filter", "fsm/search"},
+	"replication":    {"e2e/harness/simnet", "internal/ports", "replication/replay"},
 
 	"replication/replay": {"fsm"},
 }
