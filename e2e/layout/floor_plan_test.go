@@ -80,6 +80,7 @@ var floorPlan = map[string][]string{
 	"e2e/clients":        {},
 	"e2e/compose":        {"api/client"},
 	"e2e/compose/tamper": {},
+	"e2e/console":        {},
 	"e2e/crash":          {},
 	"e2e/crowd":          {"e2e/harness/backlog"},
 	"e2e/harness": {
@@ -282,6 +283,9 @@ var testImports = map[string][]string{
 	"e2e/clients": {
 		"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node",
 		"node/embedding/embeddingtest",
+	},
+	"e2e/console": {
+		"api/access", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "node/embedding/embeddingtest",
 	},
 	"e2e/crash": {
 		"e2e/harness/disk", "e2e/harness/simnet", "fsm", "fsm/event", "fsm/record", "fsm/state", "internal/space",
