@@ -106,6 +106,7 @@ var floorPlan = map[string][]string{
 	"e2e/requests/grammar": {"api/access"},
 	"e2e/sqldriver":        {},
 	"e2e/thirdparty":       {},
+	"e2e/web":              {},
 
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
@@ -276,8 +277,8 @@ var testImports = map[string][]string{
 		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results",
 		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "e2e/harness/wan",
 		"e2e/requests/grammar", "fsm", "fsm/record", "internal/durable", "internal/fault", "internal/ports",
-		"internal/sqltext", "internal/task", "node", "node/archive", "node/embedding/embeddingtest", "node/integrity",
-		"node/offline", "replication", "replication/failpoint",
+		"internal/sqltext", "internal/task", "node", "node/embedding/embeddingtest", "node/integrity", "node/offline",
+		"replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e/harness"},
 	"e2e/clients": {
@@ -301,6 +302,10 @@ var testImports = map[string][]string{
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
 	"e2e/thirdparty": {"api/client/sqldriver", "e2e/harness"},
+	"e2e/web": {
+		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "e2e/harness/wan", "internal/ports",
+		"node/archive",
+	},
 	"fsm":            {"fsm/sqlite/syntax"},
 	"fsm/doc":        {"e2e/harness/corpus", "internal/resources"},
 	"fsm/search":     {"e2e/harness/corpus"},

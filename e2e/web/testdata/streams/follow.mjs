@@ -1,6 +1,6 @@
 // Prints events as JSON. The arguments are URL, "stream" or "snapshot", an offset and a cluster.
 
-import { KissVDB } from '../../../api/client/js/kissvdb.js';
+import { KissVDB } from '../../../../api/client/js/kissvdb.js';
 
 const [url, mode, since, cluster] = process.argv.slice(2);
 const start = mode === 'snapshot' ? { snapshot: true } : { since: Number(since) };

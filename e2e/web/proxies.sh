@@ -4,11 +4,11 @@
 # the stream through them. It needs root and the Debian packages listed below, and does
 # not install them; `bash .ci/extended proxies` does.
 #
-#   bash e2e/proxies.sh               all tests, which take about 15 minutes
-#   bash e2e/proxies.sh -run TestProxies/nginx
+#   bash e2e/web/proxies.sh               all tests, which take about 15 minutes
+#   bash e2e/web/proxies.sh -run TestProxies/nginx
 set -euo pipefail
 
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 missing=()
 need() { # The arguments are a package, and a command that succeeds if it is installed.
   local package=$1
@@ -29,4 +29,4 @@ if [ ${#missing[@]} -gt 0 ]; then
 fi
 unshare --mount true || { echo "the full disk of TestBehind needs the right to mount" >&2; exit 1; }
 
-go test ./e2e -count=1 -timeout 40m -run 'TestProxies|TestBehind|TestBrowsers|TestStreamsOverAnOutage|TestBoard' "$@" -proxies
+go test ./e2e/web -count=1 -timeout 40m -run 'TestProxies|TestBehind|TestBrowsers|TestStreamsOverAnOutage|TestBoard' "$@" -proxies

@@ -2,7 +2,7 @@
 // The argument is the URL of a node.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KissVDB } from '../../../api/client/js/kissvdb.js';
+import { KissVDB } from '../../../../api/client/js/kissvdb.js';
 
 async function read(db) {
   for (;; await sleep(100)) {
