@@ -97,6 +97,7 @@ var floorPlan = map[string][]string{
 	"e2e/harness/wan":     {},
 	"e2e/large":           {"api/client", "e2e/harness", "fsm/vector/kernel", "internal/durable"},
 	"e2e/layout":          {},
+	"e2e/limits":          {},
 	"e2e/live":            {},
 	"e2e/mutation":        {},
 	"e2e/requests": {
@@ -275,10 +276,9 @@ var testImports = map[string][]string{
 	"e2e": {
 		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "api/openid/openidtest",
 		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results",
-		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "e2e/harness/wan",
-		"e2e/requests/grammar", "fsm", "fsm/record", "internal/durable", "internal/fault", "internal/ports",
-		"internal/sqltext", "internal/task", "node", "node/embedding/embeddingtest", "node/integrity", "node/offline",
-		"replication", "replication/failpoint",
+		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "e2e/harness/wan", "fsm",
+		"fsm/record", "internal/fault", "internal/ports", "internal/sqltext", "internal/task", "node",
+		"node/embedding/embeddingtest", "node/integrity", "node/offline", "replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e/harness"},
 	"e2e/clients": {
@@ -294,6 +294,10 @@ var testImports = map[string][]string{
 	},
 	"e2e/harness/wan": {"internal/ports"},
 	"e2e/layout":      {"e2e/harness"},
+	"e2e/limits": {
+		"api/access", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/wan",
+		"e2e/requests/grammar", "internal/durable", "internal/task", "node",
+	},
 	"e2e/live": {
 		"api", "api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/requests/grammar", "node",
 		"node/archive", "node/offline",

@@ -1,7 +1,7 @@
 package main
 
 // diskTest returns a check that runs a test whose nodes have small disks.
-func diskTest(name string) check { return check{pkg: "e2e", name: name, args: "-disk-faults"} }
+func diskTest(name string) check { return check{pkg: "e2e/limits", name: name, args: "-disk-faults"} }
 
 // majorityMutations keep a majority of the voters from writing, or endanger that majority.
 var majorityMutations = []mutation{

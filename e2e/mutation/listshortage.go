@@ -16,7 +16,7 @@ var shortageMutations = []mutation{
 		file:   "node/reserve/reserve.go",
 		old:    "		return write.Freeing\n",
 		new:    "		return write.Growing\n",
-		by:     test("e2e", "TestLowDisk"), says: "delete through",
+		by:     test("e2e/limits", "TestLowDisk"), says: "delete through",
 	},
 	{
 		name:   "no-eviction",
@@ -49,7 +49,7 @@ var shortageMutations = []mutation{
 		file:   "replication/consensus/transport.go",
 		old:    "return !opens || size > MaxOpeningBytes",
 		new:    "return !opens || size >= 0",
-		by:     test("e2e", "TestStartOnFullDisks"), says: "a read on n",
+		by:     test("e2e/limits", "TestStartOnFullDisks"), says: "a read on n",
 	},
 	{
 		name:   "full-apply-queue",
@@ -102,6 +102,6 @@ var shortageMutations = []mutation{
 		file:   "node/host/memory.go",
 		old:    "	if !l.above(memoryFull) {\n",
 		new:    "	if !l.above(memoryFull) || l.room > 0 {\n",
-		by:     test("e2e", "TestLowMemory"), says: "the leader to refuse writes",
+		by:     test("e2e/limits", "TestLowMemory"), says: "the leader to refuse writes",
 	},
 }
