@@ -99,6 +99,7 @@ var floorPlan = map[string][]string{
 	"e2e/layout":          {},
 	"e2e/limits":          {},
 	"e2e/live":            {},
+	"e2e/manual":          {},
 	"e2e/mutation":        {},
 	"e2e/requests": {
 		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",
@@ -301,6 +302,10 @@ var testImports = map[string][]string{
 	"e2e/live": {
 		"api", "api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/requests/grammar", "node",
 		"node/archive", "node/offline",
+	},
+	"e2e/manual": {
+		"api/client", "api/client/clienttest", "api/openid/openidtest", "e2e/harness", "e2e/harness/browser",
+		"internal/ports",
 	},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",

@@ -1,7 +1,7 @@
-# Unit tests for docs/observability/alerts.yml. Run them with: promtool test rules e2e/testdata/alerts.yml
+# Unit tests for docs/observability/alerts.yml. Run them with: promtool test rules e2e/manual/testdata/alerts.yml
 #
 # Each test has the metrics of a cluster, one value per minute, and which alerts fire when.
-rule_files: [../../docs/observability/alerts.yml]
+rule_files: [../../../docs/observability/alerts.yml]
 evaluation_interval: 1m
 tests:
   - name: no metrics
