@@ -108,6 +108,7 @@ var floorPlan = map[string][]string{
 	"e2e/requests/grammar": {"api/access"},
 	"e2e/sqldriver":        {},
 	"e2e/thirdparty":       {},
+	"e2e/upgrade":          {},
 	"e2e/web":              {},
 
 	"fsm": {
@@ -277,9 +278,9 @@ var testImports = map[string][]string{
 	"e2e": {
 		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "api/openid/openidtest",
 		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results",
-		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "e2e/harness/wan", "fsm",
-		"fsm/record", "internal/fault", "internal/ports", "internal/sqltext", "internal/task", "node",
-		"node/embedding/embeddingtest", "node/integrity", "node/offline", "replication", "replication/failpoint",
+		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/sets", "fsm", "fsm/record", "internal/fault",
+		"internal/ports", "internal/sqltext", "node", "node/embedding/embeddingtest", "node/integrity", "node/offline",
+		"replication", "replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e/harness"},
 	"e2e/clients": {
@@ -311,6 +312,10 @@ var testImports = map[string][]string{
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
 	"e2e/thirdparty": {"api/client/sqldriver", "e2e/harness"},
+	"e2e/upgrade": {
+		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
+		"e2e/harness/wan", "fsm/record", "internal/task",
+	},
 	"e2e/web": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "e2e/harness/wan", "internal/ports",
 		"node/archive",

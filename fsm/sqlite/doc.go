@@ -147,7 +147,7 @@
 //     with the next version of Go.
 //  4. If another test fails for records of the current format, find it in the list above, and restore the lost
 //     property. A test that fails only for an earlier format shows which old logs can no longer be replayed, as does
-//     TestStoredData in package e2e.
+//     TestStoredData in e2e/upgrade.
 //  5. Update the modules e2e/drivers and e2e/benchmarks/peers with go mod tidy. Run .ci/run, an hour of e2e/requests,
 //     e2e/compose.sh, and the mutations machine-files, machine-time and machine-random of e2e/mutation.
 //
