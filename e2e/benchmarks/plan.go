@@ -55,7 +55,7 @@ func builds(bin string, tables []table) []command {
 	add("peers", "e2e/benchmarks/peers", "go", "build")
 	add("hnswlib", "e2e/benchmarks/hnswlib", "g++", "-O3", "-march=native", "-std=c++17", "bench.cc")
 	add("textpeers", "e2e/benchmarks/textpeers", "g++", "-O2", "-std=c++17", "bench.cc", "-lxapian", "-lsqlite3")
-	for _, pkg := range []string{"e2e", "e2e/drivers", "fsm/doc", "fsm/vector/hnsw"} {
+	for _, pkg := range []string{"e2e/benchmarks/speed", "e2e/drivers", "fsm/doc", "fsm/vector/hnsw"} {
 		add(filepath.Base(pkg)+".test", pkg, "go", "test", "-c", "-vet=off")
 	}
 	return needed
@@ -72,8 +72,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		{"keys", "", []command{p.peers("load", s.runs, s.keys)}},
 		{"libraries", "", []command{p.peers("libraries", s.runs, s.keys)}},
 		{"cost", "", []command{
-			p.bench("e2e", "^BenchmarkPut$/clients=1$", s.runs, times(s.keys/50)),
-			p.bench("e2e", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
+			p.bench("e2e/benchmarks/speed", "^BenchmarkPut$/clients=1$", s.runs, times(s.keys/50)),
+			p.bench("e2e/benchmarks/speed", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
 		}},
 		{"contention", "", []command{p.cluster("^BenchmarkContention$", s.runs, s.keys)}},
 		{"locks", "", []command{p.peers("lock", s.runs, 0)}},

@@ -31,9 +31,9 @@ func (p programs) bench(pkg, pattern string, runs int, benchtime string, options
 	}
 }
 
-// cluster returns a command that runs a benchmark of package e2e whose duration does not depend on b.N.
+// cluster returns a command that runs a benchmark of package speed whose duration does not depend on b.N.
 func (p programs) cluster(pattern string, runs, keys int) command {
-	return p.bench("e2e", pattern, runs, "1x",
+	return p.bench("e2e/benchmarks/speed", pattern, runs, "1x",
 		option("duration", p.size.duration), option("keys", keys), option("megabytes", p.size.megabytes))
 }
 
@@ -43,7 +43,7 @@ func (p programs) drivers(pattern string) command {
 }
 
 func (p programs) text(pattern string, runs int) command {
-	return p.bench("e2e", pattern, runs, "1x",
+	return p.bench("e2e/benchmarks/speed", pattern, runs, "1x",
 		option("keys", p.size.keys), option("textpeers", p.path("textpeers")), option("cranfield", p.cranfield))
 }
 

@@ -66,9 +66,10 @@ var floorPlan = map[string][]string{
 
 	"docs/examples/counter": {"api/client"},
 
-	"e2e":             {"e2e/harness"},
-	"e2e/application": {},
-	"e2e/benchmarks":  {},
+	"e2e":                  {"e2e/harness"},
+	"e2e/application":      {},
+	"e2e/benchmarks":       {},
+	"e2e/benchmarks/speed": {},
 	"e2e/chaos": {
 		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e/check", "e2e/harness", "e2e/harness/disk",
 		"e2e/harness/simnet", "fsm", "fsm/event", "internal/ports", "internal/space", "internal/task",
@@ -276,13 +277,16 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/systemd":  {"node"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
-		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "api/openid/openidtest",
-		"cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results",
-		"e2e/harness/browser", "e2e/harness/corpus", "e2e/harness/sets", "fsm", "fsm/record", "internal/fault",
-		"internal/ports", "internal/sqltext", "node", "node/embedding/embeddingtest", "node/integrity", "node/offline",
-		"replication", "replication/failpoint",
+		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "cmd/kissvdb/authority",
+		"cmd/kissvdb/commands", "cmd/kissvdb/results", "e2e/harness/browser", "e2e/harness/sets", "fsm", "fsm/record",
+		"internal/fault", "internal/ports", "internal/sqltext", "node", "node/integrity", "node/offline", "replication",
+		"replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e/harness"},
+	"e2e/benchmarks/speed": {
+		"api/access", "api/client", "api/client/clienttest", "api/openid/openidtest", "cmd/kissvdb/bench", "e2e/harness",
+		"e2e/harness/corpus", "e2e/harness/sets", "fsm/record", "node/embedding/embeddingtest",
+	},
 	"e2e/clients": {
 		"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node",
 		"node/embedding/embeddingtest",

@@ -1,4 +1,4 @@
-// Ranks texts by BM25 with Xapian or SQLite's FTS5, on one thread, for the benchmarks in e2e/benchtext_linux_test.go:
+// Ranks texts by BM25 with Xapian or SQLite's FTS5, on one thread, for the benchmarks in e2e/benchmarks/speed/text_linux_test.go:
 //
 //   bench ENGINE FORMS index PATH < TEXTS
 //   bench ENGINE FORMS search PATH < QUESTIONS

@@ -1,4 +1,4 @@
-package e2e
+package speed
 
 import (
 	"fmt"
@@ -23,7 +23,7 @@ import (
 // clients write to the leader. Time depends on the machine and on what else runs there; the
 // other figures hardly do:
 //
-//	go test ./e2e -run '^$' -bench Put -benchtime 10000x
+//	go test ./e2e/benchmarks/speed -run '^$' -bench Put -benchtime 10000x
 func BenchmarkPut(b *testing.B) {
 	for _, clients := range []int{1, 64, 256} {
 		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) { benchmarkPut(b, harness.StartProcesses(b, 3), clients) })
@@ -33,7 +33,7 @@ func BenchmarkPut(b *testing.B) {
 // BenchmarkContinuousBackup is BenchmarkPut with 64 clients and BACKUP_TO. It also reports how
 // fast a restore applies these puts:
 //
-//	go test ./e2e -run '^$' -bench ContinuousBackup -benchtime 200000x
+//	go test ./e2e/benchmarks/speed -run '^$' -bench ContinuousBackup -benchtime 200000x
 func BenchmarkContinuousBackup(b *testing.B) {
 	backups := b.TempDir()
 	c := harness.StartProcesses(b, 3, "--backup-to", backups)
@@ -55,7 +55,7 @@ func BenchmarkContinuousBackup(b *testing.B) {
 
 // BenchmarkIdle reports the share of a core that idle nodes use:
 //
-//	go test ./e2e -run '^$' -bench Idle -benchtime 30x
+//	go test ./e2e/benchmarks/speed -run '^$' -bench Idle -benchtime 30x
 func BenchmarkIdle(b *testing.B) {
 	c := harness.StartProcesses(b, 3)
 	leader := c.Leader()

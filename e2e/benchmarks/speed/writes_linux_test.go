@@ -1,4 +1,4 @@
-package e2e
+package speed
 
 import (
 	"context"
@@ -26,7 +26,7 @@ var writesNodes = flag.Int("nodes", 1, "how many nodes BenchmarkDiskWrites start
 // bytes a node writes to its disk for each byte of data that clients wrote, and how long single
 // puts take while a node writes a snapshot, and while none does:
 //
-//	go test ./e2e -run '^$' -bench DiskWrites/keys -benchtime 1x -timeout 2h -megabytes 1000 -nodes 3
+//	go test ./e2e/benchmarks/speed -run '^$' -bench DiskWrites/keys -benchtime 1x -timeout 2h -megabytes 1000 -nodes 3
 func BenchmarkDiskWrites(b *testing.B) {
 	for _, kind := range []string{"keys", "documents", "vectors", "rows"} {
 		b.Run(kind, func(b *testing.B) {

@@ -1,4 +1,4 @@
-package e2e
+package speed
 
 import (
 	"bufio"
@@ -21,7 +21,7 @@ import (
 
 // megabytes sets the amount of test data. A large value turns TestIncrementalBackup into a benchmark:
 //
-//	go test ./e2e -run IncrementalBackup -v -timeout 2h -megabytes 1000
+//	go test ./e2e/benchmarks/speed -run IncrementalBackup -v -timeout 2h -megabytes 1000
 var megabytes = flag.Int("megabytes", 4, "how much of each kind of data is in a backup")
 
 const (

@@ -1,4 +1,4 @@
-package e2e
+package speed
 
 import (
 	"flag"
@@ -122,20 +122,20 @@ func BenchmarkMemory(b *testing.B) {
 	for _, kind := range []struct {
 		name    string
 		items   int
-		prepare func(m *harness.Member, id string) operation
+		prepare func(m *harness.Member, id string) map[string]any
 	}{
-		{"keys", 2 * *keys, func(_ *harness.Member, id string) operation {
-			return operation{"op": "state.put", "key": id, "value": value}
+		{"keys", 2 * *keys, func(_ *harness.Member, id string) map[string]any {
+			return map[string]any{"op": "state.put", "key": id, "value": value}
 		}},
-		{"documents", 2 * *keys, func(_ *harness.Member, id string) operation {
-			return operation{"op": "doc.put", "collection": "c", "id": id, "doc": value}
+		{"documents", 2 * *keys, func(_ *harness.Member, id string) map[string]any {
+			return map[string]any{"op": "doc.put", "collection": "c", "id": id, "doc": value}
 		}},
-		{"vectors", 2 * *keys, func(_ *harness.Member, id string) operation {
-			return operation{"op": "vector.upsert", "collection": "c", "id": id, "vector": embedding()}
+		{"vectors", 2 * *keys, func(_ *harness.Member, id string) map[string]any {
+			return map[string]any{"op": "vector.upsert", "collection": "c", "id": id, "vector": embedding()}
 		}},
-		{"collections", *keys / 50, func(m *harness.Member, id string) operation {
+		{"collections", *keys / 50, func(m *harness.Member, id string) map[string]any {
 			post(m, "/v1/vector/"+id, map[string]any{"dim": 2, "metric": "dot"})
-			return operation{"op": "vector.upsert", "collection": id, "id": id, "vector": []int{1, 2}}
+			return map[string]any{"op": "vector.upsert", "collection": id, "id": id, "vector": []int{1, 2}}
 		}},
 	} {
 		b.Run(kind.name, func(b *testing.B) {
@@ -148,7 +148,7 @@ func BenchmarkMemory(b *testing.B) {
 			var resident [2]int64
 			for half := range resident {
 				for first := 0; first < kind.items; first += batch {
-					var operations []operation
+					var operations []map[string]any
 					for i := first; i < min(first+batch, kind.items); i++ {
 						operations = append(operations, kind.prepare(m, fmt.Sprintf("item-%d-%08d", half, i)))
 					}
