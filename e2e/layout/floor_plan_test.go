@@ -108,6 +108,7 @@ var floorPlan = map[string][]string{
 	},
 	"e2e/requests/grammar": {"api/access"},
 	"e2e/sqldriver":        {},
+	"e2e/sqlite":           {},
 	"e2e/thirdparty":       {},
 	"e2e/upgrade":          {},
 	"e2e/web":              {},
@@ -277,9 +278,8 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/systemd":  {"node"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"e2e": {
-		"api", "api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "cmd/kissvdb/authority",
-		"cmd/kissvdb/commands", "cmd/kissvdb/results", "e2e/harness/browser", "e2e/harness/sets", "fsm", "fsm/record",
-		"internal/fault", "internal/ports", "internal/sqltext", "node", "node/integrity", "node/offline", "replication",
+		"api", "api/access", "api/client", "api/client/clienttest", "cmd/kissvdb/authority", "fsm", "fsm/record",
+		"internal/fault", "internal/ports", "node", "node/integrity", "node/offline", "replication",
 		"replication/failpoint",
 	},
 	"e2e/application": {"api/client", "e2e/harness"},
@@ -314,6 +314,11 @@ var testImports = map[string][]string{
 	},
 	"e2e/sqldriver": {
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
+	},
+	"e2e/sqlite": {
+		"api/client", "api/client/clienttest", "api/client/sqldriver", "cmd/kissvdb/commands", "cmd/kissvdb/results",
+		"e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "fsm/record", "internal/fault", "internal/sqltext",
+		"node",
 	},
 	"e2e/thirdparty": {"api/client/sqldriver", "e2e/harness"},
 	"e2e/upgrade": {

@@ -19,7 +19,7 @@ var majorityMutations = []mutation{
 		file:   "node/propose.go",
 		old:    "withdrawn && ctx.Err() == nil",
 		new:    "false",
-		by:     test("e2e", "TestOrphansAreWithdrawn"), says: "has waited for the write lock fails",
+		by:     test("e2e/sqlite", "TestOrphansAreWithdrawn"), says: "has waited for the write lock fails",
 	},
 	{
 		name:   "half-vote",
