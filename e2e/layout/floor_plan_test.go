@@ -66,7 +66,6 @@ var floorPlan = map[string][]string{
 
 	"docs/examples/counter": {"api/client"},
 
-	"e2e":                  {"e2e/harness"},
 	"e2e/application":      {},
 	"e2e/benchmarks":       {},
 	"e2e/benchmarks/speed": {},
@@ -79,6 +78,7 @@ var floorPlan = map[string][]string{
 	},
 	"e2e/check":          {"node/embedding/embeddingtest"},
 	"e2e/clients":        {},
+	"e2e/cluster":        {},
 	"e2e/compose":        {"api/client"},
 	"e2e/compose/tamper": {},
 	"e2e/console":        {},
@@ -277,12 +277,7 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/mcp":      {"api", "api/client/clienttest", "node", "node/embedding/embeddingtest"},
 	"cmd/kissvdb/systemd":  {"node"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
-	"e2e": {
-		"api", "api/access", "api/client", "api/client/clienttest", "cmd/kissvdb/authority", "fsm", "fsm/record",
-		"internal/fault", "internal/ports", "node", "node/integrity", "node/offline", "replication",
-		"replication/failpoint",
-	},
-	"e2e/application": {"api/client", "e2e/harness"},
+	"e2e/application":      {"api/client", "e2e/harness"},
 	"e2e/benchmarks/speed": {
 		"api/access", "api/client", "api/client/clienttest", "api/openid/openidtest", "cmd/kissvdb/bench", "e2e/harness",
 		"e2e/harness/corpus", "e2e/harness/sets", "fsm/record", "node/embedding/embeddingtest",
@@ -290,6 +285,11 @@ var testImports = map[string][]string{
 	"e2e/clients": {
 		"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node",
 		"node/embedding/embeddingtest",
+	},
+	"e2e/cluster": {
+		"api", "api/access", "api/client", "api/client/clienttest", "cmd/kissvdb/authority", "e2e/harness", "fsm",
+		"fsm/record", "internal/fault", "internal/ports", "node", "node/integrity", "node/offline", "replication",
+		"replication/failpoint",
 	},
 	"e2e/console": {
 		"api/access", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "node/embedding/embeddingtest",

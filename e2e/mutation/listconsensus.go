@@ -64,7 +64,7 @@ var consensusMutations = []mutation{
 		file:   "replication/membership/founding.go",
 		old:    "	case len(missing) > 0:\n",
 		new:    "	case len(missing) > len(others)/2:\n",
-		by:     test("e2e", "TestReplacedWhileAway"), says: "to say: n1 does not answer",
+		by:     test("e2e/cluster", "TestReplacedWhileAway"), says: "to say: n1 does not answer",
 	},
 	{
 		name:   "deaf-founders",
@@ -176,7 +176,7 @@ var consensusMutations = []mutation{
 		file:   "replication/storage/damage.go",
 		old:    "end < stored {",
 		new:    "end < min(stored, 0) {",
-		by:     test("e2e", "TestTornLogIsNoMajority"), says: "get k:",
+		by:     test("e2e/cluster", "TestTornLogIsNoMajority"), says: "get k:",
 	},
 	{
 		name:   "old-copy",
@@ -184,7 +184,7 @@ var consensusMutations = []mutation{
 		file:   "replication/identity/identity.go",
 		old:    "	ok = s.Boot > seen.Boot || s.Nonce == seen.Nonce\n",
 		new:    "	ok = true || s.Nonce == seen.Nonce\n",
-		by:     test("e2e", "TestOldCopyIsNoMajority"), says: "get k:",
+		by:     test("e2e/cluster", "TestOldCopyIsNoMajority"), says: "get k:",
 	},
 	{
 		name:   "old-log-stays",

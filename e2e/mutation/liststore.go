@@ -113,7 +113,7 @@ var storeMutations = []mutation{
 		file:   "fsm/event/filter.go",
 		old:    "case !old.Known && visible != nil &&",
 		new:    "case false && visible != nil &&",
-		by:     test("e2e", "TestRulesAgainstTwins"), says: "receives",
+		by:     test("e2e/cluster", "TestRulesAgainstTwins"), says: "receives",
 	},
 	{
 		name:   "old-values-dropped",

@@ -64,7 +64,7 @@
 //  14. The network transport calls SetDeadline once before each request, and reads the reply on the same
 //     goroutine (peer.progressConn; TestLargeRecordOnThinLinks).
 //  15. A leader that has a snapshot reads the entries before it only in order to send them, and sends the snapshot if
-//     an entry is missing (newcomer.go; TestNewcomerSkipsTheLog in package e2e).
+//     an entry is missing (newcomer.go; TestNewcomerSkipsTheLog in e2e/cluster).
 //  16. The main loop blocks once 128 batches of at most MaxAppendEntries committed entries wait for the state machine
 //     (applyqueue.go; TestReplayingFollowerDoesNotLead).
 //  17. Raft deletes entries to compact the log, to resolve a conflict, or to empty the log. Only a compaction spares
