@@ -241,6 +241,26 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 	}
 }
 
+// TestSQLRebuildAfterDump checks that the pragma of a dump covers a rebuild whose statements commit on their own.
+func TestSQLRebuildAfterDump(t *testing.T) {
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
+	const script = `.mode csv
+		PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE p (id PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE); COMMIT;
+		INSERT INTO p VALUES (1);
+		INSERT INTO c VALUES (1);
+		CREATE TABLE new_p (id PRIMARY KEY, x);
+		INSERT INTO new_p (id) SELECT id FROM p;
+		DROP TABLE p;
+		ALTER TABLE new_p RENAME TO p;`
+	var stderr bytes.Buffer
+	p := Program{Args: []string{"sql", "--port", port}, Stdin: strings.NewReader(script), Stdout: t.Output(), Stderr: &stderr}
+	if code := p.Run(t.Context()); code != 0 {
+		t.Fatalf("exit %d: %s", code, &stderr)
+	}
+	(&call{args: []string{"sql", "SELECT count(*) FROM c JOIN p ON p = id WHERE x IS NULL"}, stdout: "1\n"}).check(t, port)
+}
+
 // TestWatch checks that "kissvdb watch" prints each matching change exactly once, even across a restart of
 // the node.
 func TestWatch(t *testing.T) {

@@ -81,7 +81,7 @@ func (s *Session) runConnected(ctx context.Context, text string) (err error) {
 	default:
 		err = s.runSQL(ctx, text, nil)
 	}
-	if s.tx == nil && s.conn.keysOff && s.rebuilds.Excuses(request, err) {
+	if s.tx == nil && (s.conn.keysOff || s.conn.overridden) && s.rebuilds.Excuses(request, err) {
 		err = s.runSQL(ctx, foreignKeysUnchecked+";\n"+text, nil)
 	}
 	s.note(request, err == nil)
