@@ -22,7 +22,7 @@
 //	limits.go, conditional.go                size limits, and conditional requests
 //	unknown.go                               unknown parameters and JSON fields
 //	state.go, batch.go                       keys
-//	doc.go, find.go, filter.go               documents, and filters
+//	documents.go, find.go, filter.go         documents, and filters
 //	embed.go                                 embedded collections, and questions to them
 //	vector*.go                               vectors
 //	sql*.go                                  SQL
