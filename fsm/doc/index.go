@@ -14,7 +14,7 @@
 // If the cache has no room, the rows are scanned instead. A find prefers an ordered index from
 // package state, from which it reads only the requested page.
 //
-//	doc.go      the index: all collections
+//	index.go    the index: all collections
 //	segment.go  rows, and the segments they are in
 //	reader.go   a collection at one offset, and the rows that match a filter
 //	find.go     finds, which read an ordered index or sort the matching rows
