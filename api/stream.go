@@ -31,7 +31,7 @@ type streamSource interface {
 	Await(context.Context, node.Read) error
 	UntilStale() time.Duration
 	LeaderHead(context.Context) (uint64, error)
-	LiveSnapshot(context.Context, *event.Filter, *filter.Sort, node.LiveReader) (*node.LiveSnapshot, error)
+	StreamSnapshot(context.Context, *event.Filter, *filter.Sort, node.StreamReader) (*node.StreamSnapshot, error)
 }
 
 // stream is an open event stream. It pulls events from the event log instead of queuing them, so a slow
@@ -108,13 +108,13 @@ func (s *stream) seek(after uint64) {
 }
 
 // snapshot returns a view of the current items that match the stream's filter and that the client may read.
-func (s *stream) snapshot(ctx context.Context) (*node.LiveSnapshot, error) {
-	reader := node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent, Pacer: s.out.pacer}
+func (s *stream) snapshot(ctx context.Context) (*node.StreamSnapshot, error) {
+	reader := node.StreamReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent, Pacer: s.out.pacer}
 	var by *filter.Sort
 	if s.window != nil {
 		by = s.window.sort
 	}
-	return s.source.LiveSnapshot(ctx, &s.filter, by, reader)
+	return s.source.StreamSnapshot(ctx, &s.filter, by, reader)
 }
 
 // sendSnapshot sends all items that currently match the filter, and positions the stream at the events

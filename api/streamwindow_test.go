@@ -111,7 +111,8 @@ func TestWindowFindsRarely(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	snapshot, err := f.node.LiveSnapshot(t.Context(), &selection, nil, node.LiveReader{Sees: bearer{}.mayReadEvent, Pacer: event.Unpaced{}})
+	anyone := node.StreamReader{Sees: bearer{}.mayReadEvent, Pacer: event.Unpaced{}}
+	snapshot, err := f.node.StreamSnapshot(t.Context(), &selection, nil, anyone)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@
 //	sqltx.go                       SQL transactions over several requests
 //	sqllive.go                     admits the runs of live queries, which package livequery shares
 //	sqllimits.go, sqlcolumns.go    timeouts and aborts of SQL statements; their result columns
-//	event.go, live*.go, window.go  the event log; initial snapshots and sorted windows for streams
+//	event.go, stream*.go           the event log; initial snapshots and sorted windows for streams
 //	checksum.go, log.go            checksums of the store; statistics of the Raft log
 //
 // Everything else is done by components that own their state and do not refer to Node:

@@ -8,13 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/node/reserve"
 )
 
-// A LiveSnapshot keeps the items that writes have replaced since its offset alive, for as long as its client takes
+// A StreamSnapshot keeps the items that writes have replaced since its offset alive, for as long as its client takes
 // to read it. It becomes a burden when these may amount to 1/burdenShare of the memory, and the memory is exhausted.
 const burdenShare = 16
 
 // UntilBurden returns a context that ends with ctx, or when the node needs the memory that s keeps alive. The caller
 // must then drop s. It must call the returned function when it is done with s.
-func (s *LiveSnapshot) UntilBurden(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *StreamSnapshot) UntilBurden(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
@@ -27,7 +27,7 @@ func (s *LiveSnapshot) UntilBurden(ctx context.Context) (context.Context, contex
 	return ctx, cancel
 }
 
-func (s *LiveSnapshot) isBurden() (burden bool) {
+func (s *StreamSnapshot) isBurden() (burden bool) {
 	memory := s.n.State.memory
 	if !memory.Exhausted() {
 		return false

@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestLiveSnapshotSkipsUnrelatedCollections counts the vector collections that a snapshot opens under the store's
+// TestStreamSnapshotSkipsUnrelatedCollections counts the vector collections that a snapshot opens under the store's
 // lock.
-func TestLiveSnapshotSkipsUnrelatedCollections(t *testing.T) {
+func TestStreamSnapshotSkipsUnrelatedCollections(t *testing.T) {
 	t.Parallel()
 	n := openVectors(t)
 	for i := range 2 {
@@ -35,7 +35,7 @@ func TestLiveSnapshotSkipsUnrelatedCollections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := n.LiveSnapshot(timeout(t), &f, nil, LiveReader{})
+		s, err := n.StreamSnapshot(timeout(t), &f, nil, StreamReader{})
 		if err != nil {
 			t.Fatal(err)
 		}

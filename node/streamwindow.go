@@ -22,7 +22,7 @@ import (
 type Window struct {
 	n      *Node
 	filter *event.Filter
-	reader LiveReader
+	reader StreamReader
 	sort   *filter.Sort // nil means sorted by id
 	limit  int
 
@@ -75,7 +75,7 @@ type PlacedEvent struct {
 
 // Window returns a Window over the first limit documents of the snapshot, and a Group that lists these
 // documents. The snapshot's filter must select a collection.
-func (s *LiveSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, error) {
+func (s *StreamSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, error) {
 	w := &Window{n: s.n, filter: s.filter, reader: s.reader, sort: s.sort, limit: limit, findTime: event.UnknownWork}
 	defer w.reader.Pacer.Rest()
 	if err := w.find(ctx, s); err != nil {
@@ -105,8 +105,8 @@ func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error)
 	}
 	w.offset = max(w.offset, w.txEnd)
 	if w.needsFind() {
-		w.reader.Pacer.Rest() // LiveSnapshot waits while the node installs a Raft snapshot.
-		s, err := w.n.LiveSnapshot(ctx, w.filter, w.sort, w.reader)
+		w.reader.Pacer.Rest() // StreamSnapshot waits while the node installs a Raft snapshot.
+		s, err := w.n.StreamSnapshot(ctx, w.filter, w.sort, w.reader)
 		if err != nil {
 			return nil, err
 		}
@@ -185,7 +185,7 @@ func (w *Window) insert(r *windowRow) bool {
 const minFindTime = 10 * time.Millisecond
 
 // find replaces w.rows with the first matching documents in s.
-func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
+func (w *Window) find(ctx context.Context, s *StreamSnapshot) error {
 	if err := w.reader.Pacer.Work(ctx, w.findTime); err != nil {
 		return err
 	}
@@ -285,7 +285,7 @@ func (w *Window) reason(r *windowRow) record.Reason {
 
 // HasOnlyVectors reports whether the snapshot's collection has no documents, but has vectors that the reader is
 // allowed to see.
-func (s *LiveSnapshot) HasOnlyVectors(ctx context.Context) bool {
+func (s *StreamSnapshot) HasOnlyVectors(ctx context.Context) bool {
 	for _, r := range s.vectors {
 		for range r.Points(nil) {
 			documents, err := s.docs.Count(ctx, nil)

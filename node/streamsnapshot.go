@@ -18,15 +18,15 @@ import (
 // pageItems is how many items of a snapshot are collected at a time.
 const pageItems = 4096
 
-// LiveSnapshot holds all items that an event stream's filter selects at a single offset. It is unrelated to Raft
+// StreamSnapshot holds all items that an event stream's filter selects at a single offset. It is unrelated to Raft
 // snapshots. The stream sends these items first, and then continues with the events after Offset.
-type LiveSnapshot struct {
+type StreamSnapshot struct {
 	Offset uint64
 
 	n       *Node
 	filter  *event.Filter
 	sort    *filter.Sort
-	reader  LiveReader
+	reader  StreamReader
 	now     int64
 	items   *state.Store // nil if the filter selects a collection
 	docs    *doc.Reader  // the documents of the selected collection, if any
@@ -35,8 +35,8 @@ type LiveSnapshot struct {
 	released int64
 }
 
-// LiveReader holds the permissions of the client that reads a snapshot.
-type LiveReader struct {
+// StreamReader holds the permissions of the client that reads a snapshot.
+type StreamReader struct {
 	// Keys lists the key ranges that the client may read, sorted and without overlap.
 	Keys []state.Span
 	// Sees reports whether the client may read the item that e is about.
@@ -46,13 +46,13 @@ type LiveReader struct {
 	Pacer event.Pacer
 }
 
-// LiveSnapshot returns a snapshot of the items that match f and that the given reader may see. Reading the
-// snapshot does not block writes. The sort order is used by LiveSnapshot.Window. If the order is nil, documents
-// are ordered by id, as in LiveSnapshot.Events.
-func (n *Node) LiveSnapshot(
-	ctx context.Context, f *event.Filter, by *filter.Sort, reader LiveReader,
-) (*LiveSnapshot, error) {
-	s := &LiveSnapshot{n: n, filter: f, sort: by, reader: reader}
+// StreamSnapshot returns a snapshot of the items that match f and that the given reader may see. Reading the
+// snapshot does not block writes. The sort order is used by StreamSnapshot.Window. If the order is nil, documents
+// are ordered by id, as in StreamSnapshot.Events.
+func (n *Node) StreamSnapshot(
+	ctx context.Context, f *event.Filter, by *filter.Sort, reader StreamReader,
+) (*StreamSnapshot, error) {
+	s := &StreamSnapshot{n: n, filter: f, sort: by, reader: reader}
 	err := n.view(ctx, func(v *fsm.View) {
 		s.Offset, s.now, s.released = v.Offset, v.Time, v.State.Size().Released()
 		collection := f.Collection()
@@ -84,7 +84,7 @@ func selectsVectors(f *event.Filter) bool {
 
 // CheckWork returns an error if evaluating the filter on some document exceeds the work limit, which would
 // make reading the snapshot fail.
-func (s *LiveSnapshot) CheckWork(ctx context.Context) error {
+func (s *StreamSnapshot) CheckWork(ctx context.Context) error {
 	if s.docs == nil {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (s *LiveSnapshot) CheckWork(ctx context.Context) error {
 // Events yields an event for each selected item: keys in byte order, then vector collections with their
 // points. An event is valid only until the next iteration. The iteration fails if ctx ends, the filter
 // exceeds its work limit (see CheckWork), or data is damaged.
-func (s *LiveSnapshot) Events(ctx context.Context) iter.Seq2[*event.Event, error] {
+func (s *StreamSnapshot) Events(ctx context.Context) iter.Seq2[*event.Event, error] {
 	return func(yield func(*event.Event, error) bool) {
 		defer s.reader.Pacer.Rest()
 		if err := s.emitAll(ctx, s.emitter(ctx, yield)); err != nil && !errors.Is(err, errStopped) {
@@ -114,7 +114,7 @@ type emitter func(item record.Event) error
 var errStopped = errors.New("node: the consumer stopped reading the snapshot")
 
 // emitter returns the emitter that calls yield.
-func (s *LiveSnapshot) emitter(ctx context.Context, yield func(*event.Event, error) bool) emitter {
+func (s *StreamSnapshot) emitter(ctx context.Context, yield func(*event.Event, error) bool) emitter {
 	var e event.Event
 	return func(item record.Event) error {
 		item.Offset, item.Time, item.Old = s.Offset, s.now, record.Old{Known: true}
@@ -128,7 +128,7 @@ func (s *LiveSnapshot) emitter(ctx context.Context, yield func(*event.Event, err
 }
 
 // emitAll emits the keys, and then the vectors.
-func (s *LiveSnapshot) emitAll(ctx context.Context, emit emitter) error {
+func (s *StreamSnapshot) emitAll(ctx context.Context, emit emitter) error {
 	if !s.filter.HasItems() {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (s *LiveSnapshot) emitAll(ctx context.Context, emit emitter) error {
 }
 
 // emitKeys emits the keys that start with prefix or, if the filter selects a collection, its documents.
-func (s *LiveSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter) error {
+func (s *StreamSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter) error {
 	for after := ""; ; {
 		page, more, err := s.page(ctx, prefix, after)
 		if err != nil {
@@ -168,7 +168,7 @@ func (s *LiveSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter
 }
 
 // page returns the next page of items with key > after, and reports whether more items may follow.
-func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state.Item, bool, error) {
+func (s *StreamSnapshot) page(ctx context.Context, prefix, after string) ([]*state.Item, bool, error) {
 	if err := errors.Join(ctx.Err(), s.reader.Pacer.Work(ctx, event.UnknownWork)); err != nil {
 		return nil, false, err
 	}
@@ -182,7 +182,7 @@ func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state
 
 // find runs q on the documents of the snapshot, once it is its turn. It is never refused, because the stream has
 // already started.
-func (s *LiveSnapshot) find(ctx context.Context, q *doc.Query) ([]*state.Item, bool, error) {
+func (s *StreamSnapshot) find(ctx context.Context, q *doc.Query) ([]*state.Item, bool, error) {
 	turn, err := s.n.gates.reads.Await(ctx, findKind(s.docs.Name(), q, false))
 	if err != nil {
 		return nil, false, err
@@ -192,7 +192,7 @@ func (s *LiveSnapshot) find(ctx context.Context, q *doc.Query) ([]*state.Item, b
 }
 
 // emitPoints emits a vector collection and its points.
-func (s *LiveSnapshot) emitPoints(ctx context.Context, r *vector.Reader, emit emitter) error {
+func (s *StreamSnapshot) emitPoints(ctx context.Context, r *vector.Reader, emit emitter) error {
 	name := []byte(r.Name())
 	created := record.Event{
 		Type:       record.VectorCollectionCreated,
