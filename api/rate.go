@@ -35,30 +35,30 @@ type meter struct {
 
 	// paid is the number of body bytes already charged. They are not charged again when they are stored.
 	paid atomic.Int64
-	// turns holds the functions that release the request's concurrency slots when it ends.
-	turns []func()
-	scan  turn
+	// releases holds the functions that release the request's concurrency slots when it ends.
+	releases []func()
+	scan     heldSlot
 	// paused is true while the scan is suspended to send a part of the response.
 	paused bool
 }
 
-// turn is a concurrency slot that is held in an access.Pool, with the time at which it was acquired. The
+// heldSlot is a concurrency slot that is held in an access.Pool, with the time at which it was acquired. The
 // zero value holds no slot.
-type turn struct {
+type heldSlot struct {
 	leave func()
 	began time.Time
 }
 
-// end releases the concurrency slot, if t holds one. It first tells the charge callback how long the slot
+// end releases the concurrency slot, if s holds one. It first tells the charge callback how long the slot
 // was held, so that this time has been deducted from the token's budget before the next request gets the
 // slot.
-func (t *turn) end(charge func(took time.Duration)) {
-	if t.leave == nil {
+func (s *heldSlot) end(charge func(took time.Duration)) {
+	if s.leave == nil {
 		return
 	}
-	charge(time.Since(t.began))
-	t.leave()
-	t.leave = nil
+	charge(time.Since(s.began))
+	s.leave()
+	s.leave = nil
 }
 
 // checkRate rejects r if its token has exceeded a rate limit. If it admits a rate-limited token, it sets
@@ -130,7 +130,7 @@ func (m *meter) enter(pool access.Pool, timeout time.Duration) error {
 	if err != nil {
 		return m.refuse(0, "the token is rate-limited and has too many concurrent requests of this kind")
 	}
-	m.turns = append(m.turns, leave)
+	m.releases = append(m.releases, leave)
 	return nil
 }
 
@@ -155,10 +155,10 @@ func (m *meter) release() {
 		return
 	}
 	m.EndScan()
-	for _, leave := range m.turns {
+	for _, leave := range m.releases {
 		leave()
 	}
-	m.turns = nil
+	m.releases = nil
 }
 
 // The received method charges the token for n bytes of the request body that m.admit has not charged. m.admit
@@ -226,7 +226,7 @@ func (m *meter) awaitScan(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	m.scan = turn{leave, time.Now()}
+	m.scan = heldSlot{leave, time.Now()}
 	return nil
 }
 

@@ -146,7 +146,7 @@ func (p *pauseWatch) awaitLimit(ctx context.Context) error {
 func (m *meter) awaitRival(ctx context.Context) error {
 	for m != nil && task.Sleep(ctx, slotPoll) {
 		if left, ok := m.limiter.Cede(m.token, access.Queries); ok {
-			m.turns = append(m.turns, left)
+			m.releases = append(m.releases, left)
 			return errSlotNeeded
 		}
 	}

@@ -13,9 +13,9 @@ const (
 	// freeWork is how long a stream may evaluate filters without acquiring a concurrency slot. Such short
 	// work is not worth limiting, because merely waking the stream costs about as much.
 	freeWork = 50 * time.Microsecond
-	// turnWork is how long a stream may work before it releases its concurrency slot to other streams. A
+	// slotWork is how long a stream may work before it releases its concurrency slot to other streams. A
 	// single step is never interrupted, so it may take longer.
-	turnWork = time.Millisecond
+	slotWork = time.Millisecond
 	// Filter evaluations that are expected to take longer than mediumWork run in the access.SlowFilters pool
 	// instead of access.MediumFilters.
 	mediumWork = 50 * time.Millisecond
@@ -30,15 +30,15 @@ type streamPacer struct {
 	// pause sleeps for at most the given duration.
 	pause func(context.Context, time.Duration) error
 
-	turn turn
+	slot heldSlot
 	work time.Duration // the estimated time spent on filters since the last call to p.Rest
 }
 
 // Work implements event.Pacer.
 func (p *streamPacer) Work(ctx context.Context, estimate time.Duration) error {
 	allowed := freeWork
-	if p.turn.leave != nil {
-		allowed = turnWork
+	if p.slot.leave != nil {
+		allowed = slotWork
 	}
 	if estimate != event.UnknownWork && p.work+estimate <= allowed {
 		p.work += estimate
@@ -53,18 +53,18 @@ func (p *streamPacer) Work(ctx context.Context, estimate time.Duration) error {
 		// slot only if the token has rate limits.
 		return nil
 	}
-	return p.awaitTurn(ctx, poolFor(estimate), estimate)
+	return p.awaitSlot(ctx, poolFor(estimate), estimate)
 }
 
 // CatchUp implements event.Pacer.
 func (p *streamPacer) CatchUp(ctx context.Context) error {
 	p.Rest()
-	return p.awaitTurn(ctx, access.CatchUps, event.BatchWork)
+	return p.awaitSlot(ctx, access.CatchUps, event.BatchWork)
 }
 
-// awaitTurn waits until the token has a free concurrency slot and its time budget for streams is no longer
+// awaitSlot waits until the token has a free concurrency slot and its time budget for streams is no longer
 // overdrawn.
-func (p *streamPacer) awaitTurn(ctx context.Context, pool access.Pool, estimate time.Duration) error {
+func (p *streamPacer) awaitSlot(ctx context.Context, pool access.Pool, estimate time.Duration) error {
 	for {
 		leave, err := p.limiter.Enter(ctx, p.token, pool)
 		if err != nil {
@@ -72,7 +72,7 @@ func (p *streamPacer) awaitTurn(ctx context.Context, pool access.Pool, estimate 
 		}
 		wait := p.limiter.TimeOwed(p.token, access.Streams)
 		if wait == 0 {
-			p.turn, p.work = turn{leave, time.Now()}, estimate
+			p.slot, p.work = heldSlot{leave, time.Now()}, estimate
 			return nil
 		}
 		leave() // Release the slot first, because pause may block on writing to the client.
@@ -97,7 +97,7 @@ func poolFor(estimate time.Duration) access.Pool {
 // Rest implements event.Pacer.
 func (p *streamPacer) Rest() {
 	p.work = 0
-	p.turn.end(func(took time.Duration) { p.limiter.ChargeTime(p.token, access.Streams, took) })
+	p.slot.end(func(took time.Duration) { p.limiter.ChargeTime(p.token, access.Streams, took) })
 }
 
 // send releases the concurrency slot, and waits until the token's byte rate allows the stream to send n
