@@ -74,7 +74,7 @@ func (f *FSM) RepeatRehearsal(e *record.Entry) {
 	trial := record.Entry{Time: e.Time, Lag: e.Lag, Secret: e.Secret}
 	for _, rec := range e.Records {
 		r, _ := record.Unwrap(rec) // Apply reports any decoding error later.
-		if slices.ContainsFunc(e.Schedule, func(t record.Turn) bool { return t.Waiter == r.Waiter }) {
+		if slices.ContainsFunc(e.Schedule, func(s record.ScheduledRequest) bool { return s.Waiter == r.Waiter }) {
 			trial.Records = append(trial.Records, rec)
 		}
 	}

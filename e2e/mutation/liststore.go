@@ -239,7 +239,7 @@ var storeMutations = []mutation{
 		name:   "own-meter",
 		breaks: "only the leader decides whether a statement is slow",
 		file:   "fsm/sqltx/scheduler.go",
-		old:    "	if !s.turns.required {\n",
+		old:    "	if !s.cursor.required {\n",
 		new:    "	if r.Format = record.FormatScheduled - 1; s != nil {\n",
 		by:     generator, says: "the results differ",
 	},

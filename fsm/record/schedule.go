@@ -4,11 +4,11 @@ package record
 // them. To rehearse a request is to run it and roll it back, in order to learn whether it is quick enough
 // to run within apply. A schedule is valid only for the state that the entry's Stamp identifies.
 //
-// Layout: number of turns, then the waiter and the verdict of each turn.
-type Schedule []Turn
+// Layout: number of requests, then the waiter and the verdict of each request.
+type Schedule []ScheduledRequest
 
-// Turn is an element of a Schedule: the leader's decision about one SQL request.
-type Turn struct {
+// ScheduledRequest is an element of a Schedule: the leader's decision about one SQL request.
+type ScheduledRequest struct {
 	Waiter  uint64 // identifies the request; see Queued
 	Verdict Verdict
 }
@@ -32,20 +32,20 @@ const (
 
 func (s Schedule) append(dst []byte) []byte {
 	dst = AppendUint(dst, uint64(len(s)))
-	for _, turn := range s {
-		dst = AppendUint(dst, turn.Waiter)
-		dst = append(dst, byte(turn.Verdict))
+	for _, request := range s {
+		dst = AppendUint(dst, request.Waiter)
+		dst = append(dst, byte(request.Verdict))
 	}
 	return dst
 }
 
 func (r *Reader) schedule() (s Schedule) {
 	for n := r.Count("turns"); n > 0 && r.err == nil; n-- {
-		turn := Turn{Waiter: r.Uint("waiter of a turn"), Verdict: Verdict(r.Byte("verdict"))}
-		if turn.Verdict > VerdictSlow {
+		request := ScheduledRequest{Waiter: r.Uint("waiter of a turn"), Verdict: Verdict(r.Byte("verdict"))}
+		if request.Verdict > VerdictSlow {
 			r.fail("verdict")
 		}
-		s = append(s, turn)
+		s = append(s, request)
 	}
 	return s
 }

@@ -42,7 +42,7 @@ func (s *Store) relieveVolume() error {
 // node has none, it waits for the readers of the WAL, which cannot be emptied once the entry has begun. An error
 // other than ErrInterrupted is fatal.
 func (s *Store) AwaitVolume(schedule record.Schedule) error {
-	writes := func(t record.Turn) bool { return t.Verdict == record.VerdictKept }
+	writes := func(r record.ScheduledRequest) bool { return r.Verdict == record.VerdictKept }
 	if s.w == nil || !s.writerIsFree() || !slices.ContainsFunc(schedule, writes) {
 		return nil
 	}

@@ -17,9 +17,9 @@ import (
 // lock.
 const turnGraceMS = 500
 
-// turns tracks the progress through the current entry's schedule. The schedule is the leader's list of the
-// SQL requests to run in that entry.
-type turns struct {
+// scheduleCursor tracks the progress through the current entry's schedule. The schedule is the leader's list of
+// the SQL requests to run in that entry.
+type scheduleCursor struct {
 	required bool   // true once the log has reached record.FormatScheduled
 	after    uint64 // the index of the leader's last applied entry when it made the schedule
 	left     record.Schedule
@@ -57,7 +57,7 @@ func (s *Scheduler) Rehearse(e *record.Entry, now int64, forecast Forecast) (sch
 		if verdict != record.VerdictKept {
 			undo()
 		}
-		schedule = append(schedule, record.Turn{Waiter: r.waiters[0], Verdict: verdict})
+		schedule = append(schedule, record.ScheduledRequest{Waiter: r.waiters[0], Verdict: verdict})
 		if rehearsal.Full() {
 			break
 		}
@@ -109,23 +109,23 @@ func (r *request) seed(index uint64) uint64 { return sqlite.Seed(index, r.waiter
 
 // BeginEntry is called before the requests of an entry. format is the format of the log so far.
 func (s *Scheduler) BeginEntry(e *record.Entry, format uint64) {
-	s.turns = turns{required: format >= record.FormatScheduled, after: e.Stamp.Index, left: e.Schedule}
+	s.cursor = scheduleCursor{required: format >= record.FormatScheduled, after: e.Stamp.Index, left: e.Schedule}
 }
 
 // HasSchedule reports whether the current entry's schedule still lists requests to run.
-func (s *Scheduler) HasSchedule() bool { return len(s.turns.left) > 0 }
+func (s *Scheduler) HasSchedule() bool { return len(s.cursor.left) > 0 }
 
 // DropSchedule discards the rest of the current entry's schedule. It is called when the database may differ
 // from the state for which the leader made the schedule. The remaining requests wait for the next entry.
-func (s *Scheduler) DropSchedule() { s.turns.left = nil }
+func (s *Scheduler) DropSchedule() { s.cursor.left = nil }
 
 // hasTurn reports whether r is allowed to run now according to the schedule, the leader's list of the SQL
 // requests to run in the current entry.
 func (s *Scheduler) hasTurn(r *request) bool {
-	if !s.turns.required || !r.execs {
+	if !s.cursor.required || !r.execs {
 		return true
 	}
-	return len(s.turns.left) > 0 && s.turns.left[0].Waiter == r.waiters[0] || s.answered(r)
+	return len(s.cursor.left) > 0 && s.cursor.left[0].Waiter == r.waiters[0] || s.answered(r)
 }
 
 // runTurn applies r, or starts it in the background if the leader has found it slow. hasTurn must be true
@@ -137,8 +137,8 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 		s.db.Decline(run)
 		return res, true, err
 	}
-	verdict := s.turns.left[0].Verdict
-	s.turns.left = s.turns.left[1:]
+	verdict := s.cursor.left[0].Verdict
+	s.cursor.left = s.cursor.left[1:]
 	diverged := s.diverged()
 	if verdict == record.VerdictSlow {
 		reached := s.db.Decline(run)
@@ -150,7 +150,7 @@ func (s *Scheduler) runTurn(c *record.Change, index uint64, r *request) (res rec
 		}
 		return res, false, s.Table.beginSlow(c, index, r.clone(), format)
 	}
-	run(s.db.Approved(r.seed(s.turns.after)))
+	run(s.db.Approved(r.seed(s.cursor.after)))
 	if kept := res.Fault == nil; kept == (verdict == record.VerdictKept) {
 		return res, true, err
 	}
@@ -171,7 +171,7 @@ func (s *Scheduler) missedTurn() *request {
 	if !s.diverged() || !s.HasSchedule() {
 		return nil
 	}
-	return s.queue.find(func(r *request) bool { return r.waiters[0] == s.turns.left[0].Waiter })
+	return s.queue.find(func(r *request) bool { return r.waiters[0] == s.cursor.left[0].Waiter })
 }
 
 // clearWayForSchedule rolls back a transaction that holds the write lock only because the data has diverged. The

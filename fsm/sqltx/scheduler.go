@@ -84,7 +84,7 @@ type Scheduler struct {
 	machine Machine
 	db      *sqlite.Store
 	queue   queue
-	turns   turns
+	cursor  scheduleCursor
 	// timedOut is Contention.TimedOut. It is local to this node.
 	timedOut []uint64
 }
@@ -120,7 +120,7 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 		return record.Result{}, err
 	}
 	r.waiters, r.deadline = []uint64{r.Waiter}, c.Time+r.WaitMS
-	s.turns.required = s.turns.required || r.Format >= record.FormatScheduled
+	s.cursor.required = s.cursor.required || r.Format >= record.FormatScheduled
 	pending := record.Result{Kind: record.KindQueued, Offset: c.Offset}
 	if t := s.holderOf(r); t != nil {
 		if !r.Progress.After.IsZero() && !s.answered(r) {
@@ -195,7 +195,7 @@ func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.
 		s.noteGrant(r, previous)
 		return res, true, err
 	}
-	if !s.turns.required {
+	if !s.cursor.required {
 		return s.runMetered(c, index, r)
 	}
 	return s.runTurn(c, index, r)
@@ -252,7 +252,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 		return nil
 	}
 	now := c.Time
-	if s.turns.required && s.Table.holder == nil {
+	if s.cursor.required && s.Table.holder == nil {
 		now -= turnGraceMS
 	}
 	for _, r := range s.queue.expire(now) {
@@ -292,7 +292,7 @@ func (s *Scheduler) next() *request {
 // Flush is called after all requests of an entry, before the database commits.
 func (s *Scheduler) Flush(c *record.Change, index uint64) {
 	s.Table.noteWrites(c, index)
-	if s.Audit != nil && !s.turns.required {
+	if s.Audit != nil && !s.cursor.required {
 		s.Audit.noteUnused(index, s.Table.nextID(c, index))
 	}
 }

@@ -165,7 +165,8 @@ func (s *scheduleReader) Apply(index, _ uint64, entry []byte) ([][]byte, error) 
 	}
 	if len(e.Schedule) > 0 {
 		first := e.Schedule[0].Waiter
-		if run := slices.IndexFunc(s.last, func(t record.Turn) bool { return t.Waiter == first }); run >= 0 {
+		isFirst := func(r record.ScheduledRequest) bool { return r.Waiter == first }
+		if run := slices.IndexFunc(s.last, isFirst); run >= 0 {
 			s.found.turnsRun[s.lastIndex] = run
 		}
 		s.last, s.lastIndex = e.Schedule, index
