@@ -38,8 +38,8 @@ type builder struct {
 	index    *index
 	embedder embedder
 	queued   task.Signal
-	// settling is held from a comparison until its difference is written, and is handed over in order.
-	settling *semaphore.Weighted
+	// reconciling is held from a comparison until its difference is written, and is handed over in order.
+	reconciling *semaphore.Weighted
 
 	mu       sync.Mutex
 	queue    *queue
@@ -50,7 +50,7 @@ type builder struct {
 
 func newBuilder(w *worker, x *index) *builder {
 	return &builder{
-		worker: w, index: x, queued: task.NewSignal(), settling: semaphore.NewWeighted(1), queue: newQueue(),
+		worker: w, index: x, queued: task.NewSignal(), reconciling: semaphore.NewWeighted(1), queue: newQueue(),
 		embedder: embedder{provider: w.provider, index: x, slots: w.slots, size: newBatchSize()},
 	}
 }
@@ -82,7 +82,7 @@ func (b *builder) readReport(ctx context.Context, x *index) (last report, err er
 	return last, err
 }
 
-// follow settles the documents that change. Whenever the event log cannot tell which these are, it settles all.
+// follow reconciles the documents that change, or all documents whenever the event log cannot tell which have changed.
 func (b *builder) follow(ctx context.Context) error {
 	for {
 		if err := b.followEvents(ctx); !errors.Is(err, errGap) {
@@ -90,11 +90,11 @@ func (b *builder) follow(ctx context.Context) error {
 		}
 		start := b.node.Offset()
 		err := b.sweep(ctx, b.index, func(ids []string) error {
-			tickets := make([]ticket, len(ids))
+			jobs := make([]job, len(ids))
 			for i, id := range ids {
-				tickets[i] = ticket{id, b.position}
+				jobs[i] = job{id, b.position}
 			}
-			return b.admit(ctx, tickets, start)
+			return b.reconcileAt(ctx, jobs, start)
 		})
 		if err != nil {
 			return err
@@ -111,22 +111,22 @@ func (b *builder) followEvents(ctx context.Context) error {
 	changes := b.subscribe(b.index.documentPrefix(), b.position)
 	defer changes.Close()
 	for ctx.Err() == nil {
-		tickets, err := b.gather(ctx, changes)
+		jobs, err := b.gather(ctx, changes)
 		if err != nil {
 			return err
 		}
 		position, _ := changes.Position()
-		if err := b.admit(ctx, tickets, position); err != nil {
+		if err := b.reconcileAt(ctx, jobs, position); err != nil {
 			return err
 		}
-		b.advance(position, len(tickets) > 0)
+		b.advance(position, len(jobs) > 0)
 	}
 	return ctx.Err()
 }
 
 // gather returns the documents of the next events, or none after idleInterval. A document that keeps changing is
 // returned once for many events.
-func (b *builder) gather(ctx context.Context, changes *event.Subscription) ([]ticket, error) {
+func (b *builder) gather(ctx context.Context, changes *event.Subscription) ([]job, error) {
 	ctx, cancel := context.WithTimeout(ctx, idleInterval)
 	defer cancel()
 	changed := newQueue()
@@ -138,20 +138,20 @@ func (b *builder) gather(ctx context.Context, changes *event.Subscription) ([]ti
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return nil, err
 		}
-		for t := range b.index.changesIn(batch) {
-			changed.add(t)
+		for j := range b.index.changesIn(batch) {
+			changed.add(j)
 		}
 	}
 	return changed.first(changed.len()), nil
 }
 
-// admit settles documents without the provider, as they are at the given offset or later.
-func (b *builder) admit(ctx context.Context, tickets []ticket, offset uint64) error {
+// reconcileAt reconciles documents without the provider, as they are at the given offset or later.
+func (b *builder) reconcileAt(ctx context.Context, jobs []job, offset uint64) error {
 	if err := b.node.Await(ctx, node.Read{MinOffset: offset}); err != nil {
 		return err
 	}
 	// A full cluster must not hold up the deletes that follow. drain retries what was postponed.
-	if err := b.settle(ctx, tickets, &harvest{}); !errors.Is(err, errPostponed) {
+	if err := b.reconcile(ctx, jobs, &providerResults{}); !errors.Is(err, errPostponed) {
 		return err
 	}
 	return nil
@@ -167,33 +167,33 @@ func (b *builder) advance(position uint64, changed bool) {
 	}
 }
 
-// settle writes the differences between the index and some documents. Afterwards, those of them that still differ
+// reconcile writes the differences between the index and some documents. Afterwards, those of them that still differ
 // are in the queue, even if the error is errPostponed.
-func (b *builder) settle(ctx context.Context, tickets []ticket, h *harvest) (refused error) {
-	for len(tickets) > 0 {
-		n, err := b.settleSome(ctx, tickets, h)
+func (b *builder) reconcile(ctx context.Context, jobs []job, results *providerResults) (refused error) {
+	for len(jobs) > 0 {
+		n, err := b.reconcileSome(ctx, jobs, results)
 		if err != nil && !errors.Is(err, errPostponed) {
 			return err
 		}
-		tickets, refused = tickets[n:], cmp.Or(refused, err)
+		jobs, refused = jobs[n:], cmp.Or(refused, err)
 	}
 	return refused
 }
 
-// settleSome is like settle, but stops after a few transactions' worth of passages, and returns the number of tickets
-// that it has handled.
-func (b *builder) settleSome(ctx context.Context, tickets []ticket, h *harvest) (int, error) {
-	if err := b.settling.Acquire(ctx, 1); err != nil {
+// reconcileSome is like reconcile, but stops after a few transactions' worth of passages, and returns the number of
+// jobs that it has handled.
+func (b *builder) reconcileSome(ctx context.Context, jobs []job, results *providerResults) (int, error) {
+	if err := b.reconciling.Acquire(ctx, 1); err != nil {
 		return 0, err
 	}
-	defer b.settling.Release(1)
+	defer b.reconciling.Release(1)
 	var (
 		removals, additions []node.Operation
 		complete            []bool
 		passages            int
 	)
-	for len(complete) < len(tickets) && passages < 4*record.MaxTx {
-		d, err := b.compare(ctx, b.index, tickets[len(complete)].id, h)
+	for len(complete) < len(jobs) && passages < 4*record.MaxTx {
+		d, err := b.compare(ctx, b.index, jobs[len(complete)].id, results)
 		if err != nil {
 			return 0, err
 		}
@@ -208,11 +208,11 @@ func (b *builder) settleSome(ctx context.Context, tickets []ticket, h *harvest) 
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, t := range tickets[:len(complete)] {
+	for i, j := range jobs[:len(complete)] {
 		if complete[i] && err == nil {
-			b.queue.remove(t.id)
+			b.queue.remove(j.id)
 		} else {
-			b.queue.add(t)
+			b.queue.add(j)
 			b.queued.Notify()
 		}
 	}

@@ -34,8 +34,8 @@ type holdings struct {
 	points            map[string]string // the metadata of those that have a point
 }
 
-// harvest is what the provider has said about some passages, by their ids. The zero value is empty.
-type harvest struct {
+// providerResults is what the provider has said about some passages, by their ids. The zero value is empty.
+type providerResults struct {
 	vectors  map[string][]float32
 	refusals map[string]string
 	// parsed holds the documents from which the passages came, so that they need not be split again.
@@ -43,25 +43,25 @@ type harvest struct {
 }
 
 // compare returns the difference between x and the document with the given id. The additions store those of the
-// document's passages that are in h.
-func (s *Service) compare(ctx context.Context, x *index, id string, h *harvest) (*difference, error) {
+// document's passages that are in results.
+func (s *Service) compare(ctx context.Context, x *index, id string, results *providerResults) (*difference, error) {
 	item, has, err := s.readHoldings(ctx, x, id)
 	if err != nil {
 		return nil, err
 	}
-	doc := h.parsed[id]
+	doc := results.parsed[id]
 	if doc == nil || doc.item != item {
 		doc = x.parse(id, item)
 	}
-	return x.differenceTo(doc, has, h), nil
+	return x.differenceTo(doc, has, results), nil
 }
 
-func (x *index) differenceTo(doc *document, has *holdings, h *harvest) *difference {
+func (x *index) differenceTo(doc *document, has *holdings, results *providerResults) *difference {
 	d := &difference{doc: doc}
 	d.removeObsolete(x, has)
 	d.updateFilters(x, has)
-	refused := d.recordFailure(x, has, h)
-	d.addPoints(x, has, h, refused)
+	refused := d.recordFailure(x, has, results)
+	d.addPoints(x, has, results, refused)
 	return d
 }
 
@@ -118,7 +118,7 @@ func (d *difference) updateFilters(x *index, has *holdings) {
 }
 
 // recordFailure brings the document's failure up to date, and returns the ids of the passages that are set aside.
-func (d *difference) recordFailure(x *index, has *holdings, h *harvest) (refused map[string]bool) {
+func (d *difference) recordFailure(x *index, has *holdings, results *providerResults) (refused map[string]bool) {
 	refused = map[string]bool{}
 	f := failure{Failure: Failure{ID: d.doc.ID}, Round: x.source.Round}
 	if old, _ := decode[failure](has.failure); old.Round == f.Round {
@@ -128,7 +128,7 @@ func (d *difference) recordFailure(x *index, has *holdings, h *harvest) (refused
 		}
 	}
 	for _, p := range d.doc.passages {
-		if message, ok := h.refusals[p.id]; ok {
+		if message, ok := results.refusals[p.id]; ok {
 			refused[p.id], f.Error = true, message
 		}
 		if refused[p.id] {
@@ -146,12 +146,12 @@ func (d *difference) recordFailure(x *index, has *holdings, h *harvest) (refused
 	return refused
 }
 
-// addPoints stores the new passages that have a vector in h, and notes the others as missing.
-func (d *difference) addPoints(x *index, has *holdings, h *harvest, refused map[string]bool) {
+// addPoints stores the new passages that have a vector in results, and notes the others as missing.
+func (d *difference) addPoints(x *index, has *holdings, results *providerResults, refused map[string]bool) {
 	var points []node.Operation
 	for _, p := range d.doc.passages {
 		_, stored := has.points[p.id]
-		switch vector := h.vectors[p.id]; {
+		switch vector := results.vectors[p.id]; {
 		case stored || refused[p.id]:
 		case vector == nil:
 			d.missing = append(d.missing, p)

@@ -24,9 +24,9 @@ const (
 func (b *builder) drain(ctx context.Context) error {
 	for busySince := time.Now(); b.embedder.rest(ctx); {
 		b.mu.Lock()
-		tickets, position := b.queue.first(b.embedder.size.limit), b.position
+		jobs, position := b.queue.first(b.embedder.size.limit), b.position
 		b.mu.Unlock()
-		if len(tickets) == 0 {
+		if len(jobs) == 0 {
 			select {
 			case <-b.queued:
 			case <-ctx.Done():
@@ -34,7 +34,7 @@ func (b *builder) drain(ctx context.Context) error {
 			busySince = time.Now()
 			continue
 		}
-		outage, err := b.takeTurns(ctx, tickets, position)
+		outage, err := b.takeTurns(ctx, jobs, position)
 		if err != nil {
 			return err
 		}
@@ -58,23 +58,25 @@ func (b *builder) providerIsDown(ctx context.Context) bool {
 
 // takeTurns embeds and stores about one batch of passages from the first of the given documents, and moves those that
 // are not finished to the end of the queue. All changes up to position must have been applied.
-func (b *builder) takeTurns(ctx context.Context, tickets []ticket, position uint64) (outage *providerError, err error) {
-	h := &harvest{vectors: map[string][]float32{}, refusals: map[string]string{}, parsed: map[string]*document{}}
+func (b *builder) takeTurns(ctx context.Context, jobs []job, position uint64) (outage *providerError, err error) {
+	results := &providerResults{
+		vectors: map[string][]float32{}, refusals: map[string]string{}, parsed: map[string]*document{},
+	}
 	var wanted []passage
 	var missing [][]passage // for each document that has its turn
-	for len(missing) < len(tickets) && len(wanted) < b.embedder.size.limit {
-		d, err := b.compare(ctx, b.index, tickets[len(missing)].id, h)
+	for len(missing) < len(jobs) && len(wanted) < b.embedder.size.limit {
+		d, err := b.compare(ctx, b.index, jobs[len(missing)].id, results)
 		if err != nil {
 			return nil, err
 		}
 		share := max(maxBatch, len(d.doc.passages)/maxTurns)
 		wanted = append(wanted, d.missing[:min(share, len(d.missing))]...)
 		missing = append(missing, d.missing)
-		h.parsed[d.doc.ID] = d.doc
+		results.parsed[d.doc.ID] = d.doc
 	}
-	tickets = tickets[:len(missing)]
-	outage = b.embedder.embed(ctx, b.reuse(ctx, wanted, h), h)
-	if err := cmp.Or(b.store(ctx, tickets, h), ctx.Err()); err != nil {
+	jobs = jobs[:len(missing)]
+	outage = b.embedder.embed(ctx, b.reuse(ctx, wanted, results), results)
+	if err := cmp.Or(b.store(ctx, jobs, results), ctx.Err()); err != nil {
 		return nil, err
 	}
 	if outage != nil {
@@ -85,22 +87,25 @@ func (b *builder) takeTurns(ctx context.Context, tickets []ticket, position uint
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, t := range tickets {
+	for i, j := range jobs {
 		switch {
-		case !slices.ContainsFunc(missing[i], h.lacks):
-			t.done = position // If the document is still queued, it has changed again.
-		case outage == nil && h.lacks(missing[i][0]):
+		case !slices.ContainsFunc(missing[i], results.lacks):
+			j.done = position // If the document is still queued, it has changed again.
+		case outage == nil && results.lacks(missing[i][0]):
 			continue // The time was up before its turn, so it keeps its place.
 		}
-		b.queue.requeue(t)
+		b.queue.requeue(j)
 	}
 	return outage, nil
 }
 
-func (h *harvest) lacks(p passage) bool { return h.vectors[p.id] == nil && h.refusals[p.id] == "" }
+func (r *providerResults) lacks(p passage) bool {
+	return r.vectors[p.id] == nil && r.refusals[p.id] == ""
+}
 
-// reuse adds the vectors that the active index has for the same texts and model to h, and returns the other passages.
-func (b *builder) reuse(ctx context.Context, passages []passage, h *harvest) []passage {
+// reuse adds the vectors that the active index has for the same texts and model to results, and returns the other
+// passages.
+func (b *builder) reuse(ctx context.Context, passages []passage, results *providerResults) []passage {
 	next, active := b.index, b.index.source.Active
 	sameInput := next.Setting.Model == active.Setting.Model && next.Setting.PassagePrefix == active.Setting.PassagePrefix
 	if next == active || !sameInput || !sameModel(next.probe, active.probe) {
@@ -109,7 +114,7 @@ func (b *builder) reuse(ctx context.Context, passages []passage, h *harvest) []p
 	var others []passage
 	for _, p := range passages {
 		if point, _, err := b.node.Vectors.Get(ctx, active.name, p.id, node.Read{}); err == nil {
-			h.vectors[p.id] = point.Vector
+			results.vectors[p.id] = point.Vector
 		} else {
 			others = append(others, p)
 		}
@@ -117,10 +122,11 @@ func (b *builder) reuse(ctx context.Context, passages []passage, h *harvest) []p
 	return others
 }
 
-// store settles documents with the vectors in h. These have cost money, so it waits for a cluster that is full.
-func (b *builder) store(ctx context.Context, tickets []ticket, h *harvest) error {
+// store reconciles documents with the vectors in results. These have cost money, so it waits for a cluster that is
+// full.
+func (b *builder) store(ctx context.Context, jobs []job, results *providerResults) error {
 	for {
-		err := b.settle(ctx, tickets, h)
+		err := b.reconcile(ctx, jobs, results)
 		if !errors.Is(err, errPostponed) {
 			return err
 		}

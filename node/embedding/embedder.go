@@ -41,18 +41,18 @@ type embedder struct {
 	notBefore time.Time
 }
 
-// embed adds a vector or a refusal for each passage to h. It stops at an outage of the provider, and returns it. Once
-// it has added something, it also stops after turnTime.
+// embed adds a vector or a refusal for each passage to results. It stops at an outage of the provider, and returns it.
+// Once it has added something, it also stops after turnTime.
 //
 // Every batch includes the probe, so no vector of another model is ever stored.
-func (e *embedder) embed(ctx context.Context, passages []passage, h *harvest) *providerError {
+func (e *embedder) embed(ctx context.Context, passages []passage, results *providerResults) *providerError {
 	for began := time.Now(); len(passages) > 0; {
 		batch := passages[:min(e.size.limit, len(passages))]
 		vectors, err := e.request(ctx, append(e.texts(batch...), probeText)...)
 		switch {
 		case err == nil:
 			for i, p := range batch {
-				h.vectors[p.id] = vectors[i]
+				results.vectors[p.id] = vectors[i]
 			}
 			e.size.succeeded(len(batch))
 		case !err.blamesTexts():
@@ -67,7 +67,7 @@ func (e *embedder) embed(ctx context.Context, passages []passage, h *harvest) *p
 			e.size.failed(len(batch))
 			continue
 		default:
-			if err := e.try(ctx, batch[0], err, h); err != nil {
+			if err := e.try(ctx, batch[0], err, results); err != nil {
 				return e.backOff(err)
 			}
 		}
@@ -79,10 +79,12 @@ func (e *embedder) embed(ctx context.Context, passages []passage, h *harvest) *p
 	return nil
 }
 
-// try decides whether p is to blame for refusal, and adds the outcome to h. In round n, the probe has to succeed n
-// times, and then p has to fail n times. No provider that fails at random or at regular intervals is likely to
+// try decides whether p is to blame for refusal, and adds the outcome to results. In round n, the probe has to succeed
+// n times, and then p has to fail n times. No provider that fails at random or at regular intervals is likely to
 // produce that pattern. The result is the error of an outage.
-func (e *embedder) try(ctx context.Context, p passage, refusal *providerError, h *harvest) *providerError {
+func (e *embedder) try(
+	ctx context.Context, p passage, refusal *providerError, results *providerResults,
+) *providerError {
 	rounds := trialRounds
 	if refusal.cause == broken {
 		rounds = brokenTrialRounds
@@ -104,10 +106,10 @@ func (e *embedder) try(ctx context.Context, p passage, refusal *providerError, h
 		return err
 	}
 	if vector != nil {
-		h.vectors[p.id] = vector
+		results.vectors[p.id] = vector
 		return nil
 	}
-	h.refusals[p.id] = refusal.message
+	results.refusals[p.id] = refusal.message
 	e.size = newBatchSize() // The batches have failed because of p, not because of their size.
 	return nil
 }

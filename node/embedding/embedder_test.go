@@ -62,7 +62,7 @@ func embedFor(t *testing.T, e *embedder, d time.Duration) (embedded int, refused
 		}
 		passages = append(passages, passage{id: text, text: text})
 	}
-	h := &harvest{vectors: map[string][]float32{}, refusals: map[string]string{}}
+	h := &providerResults{vectors: map[string][]float32{}, refusals: map[string]string{}}
 	for end := time.Now().Add(d); time.Now().Before(end) && len(passages) > 0; {
 		_ = e.embed(t.Context(), passages, h)
 		passages = slices.DeleteFunc(passages, func(p passage) bool { return !h.lacks(p) })

@@ -11,58 +11,58 @@ import (
 // because the next holder of the lease can find them again from report.Done. It must not be used concurrently.
 type queue struct {
 	byID  map[string]*list.Element
-	turns list.List // of *ticket
-	byAge *btree.BTreeG[*ticket]
+	turns list.List // of *job
+	byAge *btree.BTreeG[*job]
 }
 
-// ticket is the place of a document in a queue.
-type ticket struct {
+// job names a document that may differ from the index, and therefore has to be reconciled with it.
+type job struct {
 	id   string
 	done uint64 // the offset up to which the changes of the document are dealt with
 }
 
 func newQueue() *queue {
-	older := func(a, b *ticket) bool { return cmp.Or(cmp.Compare(a.done, b.done), cmp.Compare(a.id, b.id)) < 0 }
+	older := func(a, b *job) bool { return cmp.Or(cmp.Compare(a.done, b.done), cmp.Compare(a.id, b.id)) < 0 }
 	return &queue{byID: map[string]*list.Element{}, byAge: btree.NewBTreeG(older)}
 }
 
 func (q *queue) len() int { return len(q.byID) }
 
-// add appends t, unless its document is queued already.
-func (q *queue) add(t ticket) {
-	if q.byID[t.id] == nil {
-		q.byID[t.id] = q.turns.PushBack(&t)
-		q.byAge.Set(&t)
+// add appends j, unless its document is queued already.
+func (q *queue) add(j job) {
+	if q.byID[j.id] == nil {
+		q.byID[j.id] = q.turns.PushBack(&j)
+		q.byAge.Set(&j)
 	}
 }
 
-// remove takes a document out of the queue, and returns its ticket, or nil if it has none.
-func (q *queue) remove(id string) *ticket {
+// remove takes a document out of the queue, and returns its job, or nil if it has none.
+func (q *queue) remove(id string) *job {
 	element := q.byID[id]
 	if element == nil {
 		return nil
 	}
-	t := q.turns.Remove(element).(*ticket)
-	q.byAge.Delete(t)
+	j := q.turns.Remove(element).(*job)
+	q.byAge.Delete(j)
 	if delete(q.byID, id); len(q.byID) == 0 {
 		q.byID = map[string]*list.Element{} // A map never shrinks.
 	}
-	return t
+	return j
 }
 
-// requeue moves a document to the end if it is queued, and raises its offset to that of t.
-func (q *queue) requeue(t ticket) {
-	if old := q.remove(t.id); old != nil {
-		q.add(ticket{t.id, max(t.done, old.done)})
+// requeue moves a document to the end if it is queued, and raises its offset to that of j.
+func (q *queue) requeue(j job) {
+	if old := q.remove(j.id); old != nil {
+		q.add(job{j.id, max(j.done, old.done)})
 	}
 }
 
-// first returns the tickets of the next n turns, or all if there are fewer.
-func (q *queue) first(n int) (tickets []ticket) {
-	for e := q.turns.Front(); e != nil && len(tickets) < n; e = e.Next() {
-		tickets = append(tickets, *e.Value.(*ticket))
+// first returns the jobs of the next n turns, or all if there are fewer.
+func (q *queue) first(n int) (jobs []job) {
+	for e := q.turns.Front(); e != nil && len(jobs) < n; e = e.Next() {
+		jobs = append(jobs, *e.Value.(*job))
 	}
-	return tickets
+	return jobs
 }
 
 // done returns the offset up to which all changes are dealt with, given that those up to position were examined.

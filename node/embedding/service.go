@@ -2,8 +2,8 @@
 //
 // A Setting says how a collection of documents is embedded. Its documents are split into passages, which an
 // external provider turns into vectors. The passages of one setting form an index, which consists of an ordinary
-// vector collection and ordinary keys. The node that holds a lease compares each changed document with the index,
-// and writes the difference. An index lags behind, so Ask checks every hit against its document.
+// vector collection and ordinary keys. The node that holds a lease reconciles each changed document with the index:
+// it compares the two, and writes the difference. An index lags behind, so Ask checks every hit against its document.
 //
 // The package writes only what a client could write, and apply knows nothing of it.
 // docs/decisions/0057-embedding.md gives the reasons for the design.

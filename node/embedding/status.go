@@ -150,9 +150,9 @@ func (s *Service) measureQueue(ctx context.Context, x *index, p *Progress) error
 		p.Queued, err = documents.Count(ctx, nil)
 		return err
 	}
-	waiting, err := s.unsettledChanges(ctx, x, last.Done, offset)
+	waiting, err := s.pendingChanges(ctx, x, last.Done, offset)
 	if errors.Is(err, errGap) {
-		waiting, err = s.unsettledDocuments(ctx, x, last.Done)
+		waiting, err = s.pendingDocuments(ctx, x, last.Done)
 	}
 	if err != nil {
 		return err
@@ -161,9 +161,9 @@ func (s *Service) measureQueue(ctx context.Context, x *index, p *Progress) error
 	return nil
 }
 
-// unsettledChanges returns the documents that have changed between two offsets, from the first change on that x lacks.
+// pendingChanges returns the documents that have changed between two offsets, from the first change on that x lacks.
 // It compares every version of a document, because the builder may be about to store one that was replaced since.
-func (s *Service) unsettledChanges(ctx context.Context, x *index, from, to uint64) (*queue, error) {
+func (s *Service) pendingChanges(ctx context.Context, x *index, from, to uint64) (*queue, error) {
 	if to-from > maxUnreported {
 		return nil, errGap
 	}
@@ -173,9 +173,9 @@ func (s *Service) unsettledChanges(ctx context.Context, x *index, from, to uint6
 		if err != nil || batch.Gap != nil {
 			return nil, errGap
 		}
-		for t, e := range x.changesIn(batch) {
-			if waiting.len() > 0 || !s.reflects(ctx, x, t.id, e) {
-				waiting.add(t)
+		for j, e := range x.changesIn(batch) {
+			if waiting.len() > 0 || !s.reflects(ctx, x, j.id, e) {
+				waiting.add(j)
 			}
 		}
 	}
@@ -183,12 +183,12 @@ func (s *Service) unsettledChanges(ctx context.Context, x *index, from, to uint6
 }
 
 // changesIn yields the writes and deletes of the documents of x in batch.
-func (x *index) changesIn(batch event.Batch) iter.Seq2[ticket, *event.Event] {
-	return func(yield func(ticket, *event.Event) bool) {
+func (x *index) changesIn(batch event.Batch) iter.Seq2[job, *event.Event] {
+	return func(yield func(job, *event.Event) bool) {
 		prefix := x.documentPrefix()
 		for _, e := range batch.Events {
 			id, ok := strings.CutPrefix(string(e.Key), prefix)
-			if ok && e.Type != record.StateTouched && !yield(ticket{id, e.Offset - 1}, e) {
+			if ok && e.Type != record.StateTouched && !yield(job{id, e.Offset - 1}, e) {
 				return
 			}
 		}
@@ -202,20 +202,20 @@ func (s *Service) reflects(ctx context.Context, x *index, id string, e *event.Ev
 		version = state.Derived(string(e.Key), string(e.Value))
 	}
 	_, has, err := s.readHoldings(ctx, x, id)
-	return err == nil && x.differenceTo(x.parse(id, version), has, &harvest{}).isEmpty()
+	return err == nil && x.differenceTo(x.parse(id, version), has, &providerResults{}).isEmpty()
 }
 
-// unsettledDocuments returns the documents that differ from x, as if they had changed right after the offset done.
-func (s *Service) unsettledDocuments(ctx context.Context, x *index, done uint64) (*queue, error) {
+// pendingDocuments returns the documents that differ from x, as if they had changed right after the offset done.
+func (s *Service) pendingDocuments(ctx context.Context, x *index, done uint64) (*queue, error) {
 	waiting := newQueue()
 	return waiting, s.sweep(ctx, x, func(ids []string) error {
 		for _, id := range ids {
-			d, err := s.compare(ctx, x, id, &harvest{})
+			d, err := s.compare(ctx, x, id, &providerResults{})
 			if err != nil {
 				return err
 			}
 			if !d.isEmpty() {
-				waiting.add(ticket{id, done})
+				waiting.add(job{id, done})
 			}
 		}
 		return nil

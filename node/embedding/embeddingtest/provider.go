@@ -105,7 +105,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	f := p.admit(r)
+	f := p.receive(r)
 	if status, message := f.judge(&req, r.Header.Get("Authorization")); status != http.StatusOK {
 		maps.Copy(w.Header(), f.Header)
 		refuse(w, status, message)
@@ -119,8 +119,8 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	send(w, http.StatusOK, map[string]any{"object": "list", "model": req.Model, "data": p.embed(&req, &f)})
 }
 
-// admit counts and delays a request, and returns the faults that apply to it.
-func (p *Provider) admit(r *http.Request) Faults {
+// receive counts and delays a request, and returns the faults that apply to it.
+func (p *Provider) receive(r *http.Request) Faults {
 	p.mu.Lock()
 	p.requests++
 	f, changed := p.faults, p.changed
