@@ -143,7 +143,9 @@ type Server struct {
 	drain     context.CancelFunc
 }
 
-// New returns a Server for n. Shut it down before n is closed.
+// New returns a Server for n, and starts the node's embedding.Service. That service works in the background and writes
+// to the cluster, whether or not the Server serves any requests. The caller must therefore call Shutdown before it
+// closes n, even if it has never called Serve.
 func New(cfg Config, n *node.Node) *Server {
 	cfg.SpareConns = cmp.Or(cfg.SpareConns, defaultSpareConns)
 	cfg.Keepalive = cmp.Or(cfg.Keepalive, defaultKeepalive)
@@ -256,8 +258,8 @@ func (s *Server) Leave() { s.leaving.Store(true) }
 // them. It does not block.
 func (s *Server) Drain() { s.drain() }
 
-// Shutdown ends the streams and waits for running requests. When ctx ends, it closes
-// the remaining connections.
+// Shutdown ends the streams, stops the background work that New has started, and waits for running requests. When ctx
+// ends, it closes the remaining connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.Drain()
 	if p := s.router.auth.provider; p != nil {

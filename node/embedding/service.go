@@ -63,7 +63,8 @@ type Service struct {
 	wordsOnly atomic.Uint64
 }
 
-// Open returns the Service of n, which starts to compete for the lease. Close it before n is closed.
+// Open returns the Service of n, and starts its background work, which writes through n. Only a Service with a provider
+// competes for the lease. Close the Service before n is closed.
 func Open(cfg Config, n *node.Node) *Service {
 	s := &Service{
 		node: n, provider: newProvider(cfg), maxDim: cfg.MaxDim, log: cfg.Logger,
