@@ -15,7 +15,7 @@ import (
 )
 
 // sqlText selects the text of a call, given its set and its name. Blobs are equal only if their bytes are, whatever
-// the collation of the column is.
+// the collation of the column is. This text is part of sqlGuard, so it must not change.
 const sqlText = "SELECT CAST(sql AS BLOB) FROM kissvdb_statements WHERE set_name=?1 AND name=?2"
 
 // leaderWait limits how long a call waits for the leader to confirm that this node has the latest texts.
