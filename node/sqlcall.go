@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -48,7 +47,7 @@ func (c *SQLCall) lookup() record.SQLStatement {
 // text returns the text of c, given the result or the error of its lookup. If there is no such text, the error has the
 // code fault.Forbidden.
 func (c *SQLCall) text(found *record.SQLResult, err error) (string, error) {
-	if f, ok := errors.AsType[*fault.Error](err); ok && strings.HasPrefix(f.Message, "no such ") {
+	if f, ok := errors.AsType[*fault.Error](err); ok && sqlite.NamesUnknownObject(f) {
 		return "", fault.New(fault.Forbidden,
 			"there is no set %q, because the table kissvdb_statements cannot be read: %s", c.Set, f.Message)
 	}

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -69,6 +70,13 @@ func refuseAs[C sqlite3.ErrorCode | sqlite3.ExtendedErrorCode](code C, format st
 		SQLiteCode: codeName(sqlite3.ExtendedErrorCode(code)),
 	}
 }
+
+// unknownNamePrefix begins SQLite's message about a table, column, function or other object that does not exist.
+const unknownNamePrefix = "no such "
+
+// NamesUnknownObject reports whether f means that a statement refers to a table, column, function or other object that
+// does not exist. Only the message tells, because SQLite uses the same result code for many other errors.
+func NamesUnknownObject(f *fault.Error) bool { return strings.HasPrefix(f.Message, unknownNamePrefix) }
 
 // ExceedsLimit reports whether f means that a statement has exceeded a limit on time, memory or size. Such
 // an error ends the statement's transaction.
