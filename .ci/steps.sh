@@ -29,12 +29,14 @@ selected() {
   ! grep -q 'no tests to run' "$tools/test.log"
 }
 
-# thirdparty installs pinned programs from npm and PyPI, and runs their tests with the given flags.
+# thirdparty is like selected, for tests that need the pinned programs from npm and PyPI. It installs them once.
 thirdparty() {
-  command -v npm >/dev/null || debian nodejs npm
-  debian python3-pip
-  bash e2e/thirdparty/install.sh "$tools/thirdparty"
-  selected ./e2e/thirdparty -count=1 -tools "$tools/thirdparty" "$@"
+  if [ ! -d "$tools/thirdparty" ]; then
+    command -v npm >/dev/null || debian nodejs npm
+    debian python3-pip python3-venv
+    bash e2e/thirdparty/install.sh "$tools/thirdparty"
+  fi
+  selected "$@" -count=1 -tools "$tools/thirdparty"
 }
 
 # race tests packages with the race detector. The SQL engine is left out: it is C translated to Go and

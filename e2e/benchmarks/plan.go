@@ -55,7 +55,7 @@ func builds(bin string, tables []table) []command {
 	add("peers", "e2e/benchmarks/peers", "go", "build")
 	add("hnswlib", "e2e/benchmarks/hnswlib", "g++", "-O3", "-march=native", "-std=c++17", "bench.cc")
 	add("textpeers", "e2e/benchmarks/textpeers", "g++", "-O2", "-std=c++17", "bench.cc", "-lxapian", "-lsqlite3")
-	for _, pkg := range []string{"e2e/benchmarks/speed", "e2e/drivers", "fsm/doc", "fsm/vector/hnsw"} {
+	for _, pkg := range []string{"e2e/benchmarks/speed", "e2e/thirdparty/drivers", "fsm/doc", "fsm/vector/hnsw"} {
 		add(filepath.Base(pkg)+".test", pkg, "go", "test", "-c", "-vet=off")
 	}
 	return needed

@@ -38,7 +38,7 @@ func (p programs) cluster(pattern string, runs, keys int) command {
 }
 
 func (p programs) drivers(pattern string) command {
-	return p.bench("e2e/drivers", pattern, 1, "1x",
+	return p.bench("e2e/thirdparty/drivers", pattern, 1, "1x",
 		option("runs", p.size.runs), option("duration", p.size.duration), option("keys", p.size.keys))
 }
 

@@ -106,12 +106,13 @@ var floorPlan = map[string][]string{
 		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",
 		"node/embedding/embeddingtest", "replication",
 	},
-	"e2e/requests/grammar": {"api/access"},
-	"e2e/sqldriver":        {},
-	"e2e/sqlite":           {},
-	"e2e/thirdparty":       {},
-	"e2e/upgrade":          {},
-	"e2e/web":              {},
+	"e2e/requests/grammar":      {"api/access"},
+	"e2e/sqldriver":             {},
+	"e2e/sqlite":                {},
+	"e2e/thirdparty":            {},
+	"e2e/thirdparty/migrations": {},
+	"e2e/upgrade":               {},
+	"e2e/web":                   {},
 
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
@@ -320,7 +321,7 @@ var testImports = map[string][]string{
 		"e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "fsm/record", "internal/fault", "internal/sqltext",
 		"node",
 	},
-	"e2e/thirdparty": {"api/client/sqldriver", "e2e/harness"},
+	"e2e/thirdparty/migrations": {"api/client/sqldriver", "e2e/harness", "e2e/thirdparty"},
 	"e2e/upgrade": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
 		"e2e/harness/wan", "fsm/record", "internal/task",

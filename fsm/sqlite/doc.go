@@ -148,7 +148,7 @@
 //  4. If another test fails for records of the current format, find it in the list above, and restore the lost
 //     property. A test that fails only for an earlier format shows which old logs can no longer be replayed, as does
 //     TestStoredData in e2e/upgrade.
-//  5. Update the modules e2e/drivers and e2e/benchmarks/peers with go mod tidy. Run .ci/run, an hour of e2e/requests,
+//  5. Update the modules e2e/thirdparty/drivers and e2e/benchmarks/peers with go mod tidy. Run .ci/run, an hour of e2e/requests,
 //     e2e/compose.sh, and the mutations machine-files, machine-time and machine-random of e2e/mutation.
 //
 // For go-sqlite3 v0.39.0 (SQLite 3.55.0), step 1 changes three addresses and four offsets, and step 4 needs these
