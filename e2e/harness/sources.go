@@ -48,10 +48,3 @@ func dependOn(path string) {
 		return nil
 	})
 }
-
-// statSources makes the result of the calling test depend on the files of its module.
-func statSources() {
-	for _, name := range []string{"go.mod", "api", "cmd", "docs", "e2e", "fsm", "internal", "node", "replication"} {
-		Path(name)
-	}
-}

@@ -369,6 +369,9 @@ var topFolders = []string{"api", "cmd", "docs", "e2e/harness", "fsm", "internal"
 
 func TestFloorPlan(t *testing.T) {
 	t.Parallel()
+	for _, folder := range topFolders {
+		harness.Path(folder) // A cached result must not survive a new package.
+	}
 	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", harness.Module+"...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

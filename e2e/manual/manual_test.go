@@ -182,6 +182,7 @@ func (w *walkthrough) follow(page string) {
 func (w *walkthrough) offline(commands string) string {
 	w.t.Helper()
 	root := harness.Root()
+	harness.Path("api/client") // The examples are compiled with the client.
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
 		dir, err := exec.Command("go", "env", name).Output()
 		if err != nil {

@@ -155,7 +155,7 @@ func TestTableRebuildsInPython(t *testing.T) {
 
 // pythonWay starts a program that passes statements to the given method of a DB-API connection.
 func pythonWay(t *testing.T, method string) rebuildWay {
-	cmd := exec.CommandContext(t.Context(), "python3", "-B", "testdata/rebuild.py", method)
+	cmd := exec.CommandContext(t.Context(), "python3", "-B", harness.Path("e2e/sqlite/testdata/rebuild.py"), method)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH="+harness.Path("api/client/python")), t.Output()
 	requests, err := cmd.StdinPipe()
 	if err != nil {

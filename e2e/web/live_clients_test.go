@@ -43,7 +43,7 @@ func followNames(t *testing.T, language string, proxy *harness.Switch) func(want
 	const query = "SELECT name FROM t"
 	cmd := exec.Command(proxy.Upstream().Program(), "sql", "--live", query, "--local", "-o", "jsonl", "--endpoints", proxy.URL)
 	if script, ok := map[string]string{"node": "live.mjs", "python3": "live.py"}[language]; ok {
-		cmd = scriptCommand(t, language, "testdata/streams/"+script, proxy.URL, query)
+		cmd = scriptCommand(t, language, harness.Path("e2e/web/testdata/streams/"+script), proxy.URL, query)
 	}
 	cmd.Stderr = harness.NewLog(t)
 	out, err := cmd.StdoutPipe()

@@ -107,7 +107,7 @@ func followEvents(t *testing.T, language string, proxy *harness.Switch, mode, af
 	switch {
 	case language != "go":
 		script := map[string]string{"node": "follow.mjs", "python3": "follow.py"}[language]
-		cmd = scriptCommand(t, language, "testdata/streams/"+script, proxy.URL, mode, after, cluster)
+		cmd = scriptCommand(t, language, harness.Path("e2e/web/testdata/streams/"+script), proxy.URL, mode, after, cluster)
 	case mode == "snapshot":
 		cmd.Args = append(cmd.Args, "--snapshot")
 	case cluster != "":
