@@ -22,11 +22,19 @@ lint() (
   "$tools/golangci-lint" run ./...
 )
 
-# selected runs go test with a pattern, and fails unless the pattern matches a test in each package.
-# It turns vet off, because vet would analyze all libraries again whenever the build flags differ.
+# report prints the output of go test -json, and fails if a test has been skipped. See e2e/report.
+report() {
+  [ -x "$tools/report" ] || GOARCH='' go build -o "$tools/report" ./e2e/report
+  "$tools/report" "$@"
+}
+
+# selected runs go test, and fails unless each package has a selected test, and all selected tests pass. The step
+# test reads the calls of this function, so give the packages and the patterns on the same line, the latter in single
+# quotes. It turns vet off, because vet would analyze all libraries again whenever the build flags differ.
 selected() {
-  go test -vet=off "$@" | tee "$tools/test.log"
-  ! grep -q 'no tests to run' "$tools/test.log"
+  local verbose=false
+  [[ " $* " != *" -v "* ]] || verbose=true
+  go test "$@" -vet=off -json | report -v="$verbose"
 }
 
 # thirdparty is like selected, for tests that need the pinned programs from npm and PyPI. It installs them once.

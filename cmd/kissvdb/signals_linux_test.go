@@ -44,7 +44,7 @@ func openTerminal(t *testing.T) (window, terminal *os.File) {
 	t.Helper()
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		t.Skip("no terminals here: ", err)
+		t.Skip("this machine has no terminals: ", err)
 	}
 	t.Cleanup(func() { _ = window.Close() }) // the test may have closed it already
 	if err := unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0); err != nil {

@@ -102,6 +102,7 @@ var floorPlan = map[string][]string{
 	"e2e/live":            {},
 	"e2e/manual":          {},
 	"e2e/mutation":        {},
+	"e2e/report":          {},
 	"e2e/requests": {
 		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",
 		"node/embedding/embeddingtest", "replication",

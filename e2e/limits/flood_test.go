@@ -206,7 +206,7 @@ func statusBytes(t *testing.T, p *harness.Process, field string) int64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
-		t.Skip(err)
+		t.Skip("this machine does not report the memory of a process: ", err)
 	}
 	for line := range strings.Lines(string(status)) {
 		if name, value, _ := strings.Cut(line, ":"); name == field {

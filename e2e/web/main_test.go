@@ -1,5 +1,6 @@
 // Package web tests what stands between a node and a web page: proxies, browsers, EventSource, and streams that meet
-// another cluster. The tests with real proxies need the flag -proxies, which proxies.sh gives.
+// another cluster. The tests with real proxies need the flag -proxies, and the programs
+// that the step proxies of .ci/extended installs.
 package web
 
 import (

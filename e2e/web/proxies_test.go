@@ -30,7 +30,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-var withProxies = flag.Bool("proxies", false, "also test behind the proxies of the manual, and in browsers; proxies.sh does")
+var withProxies = flag.Bool("proxies", false, "also test behind the proxies of the manual, and in browsers")
 
 // proxyKinds lists the proxies in docs/PROXIES.md, each with its file in docs/examples/proxies
 // and the command that starts it. The test adds a cache to nginx; Varnish always has one.

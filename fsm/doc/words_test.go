@@ -21,7 +21,7 @@ import (
 func TestWordsOnSeveralCores(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2 * resources.Cores())) // A node has spare processors too.
 	if resources.BulkCores() < 2 {
-		t.Skip("needs two cores")
+		t.Skip("this machine has only one core")
 	}
 	store, change := state.New(), record.Change{}
 	for i := range 13_000 {

@@ -14,7 +14,7 @@ import (
 func TestIdleReadersAreClosed(t *testing.T) {
 	const fds = "/proc/self/fd"
 	if _, err := os.Stat(fds); err != nil {
-		t.Skip("this system does not list open files")
+		t.Skip("this machine does not list open files")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	r := newReplicaWithTable(t, t.TempDir())

@@ -134,7 +134,7 @@ func TestFileShrinks(t *testing.T) {
 func TestPlainFileGetsHoles(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("needs holes in files")
+		t.Skip("this machine cannot punch holes into files")
 	}
 	r := newReplica(t, t.TempDir())
 	testSpaceReturns(t, r)

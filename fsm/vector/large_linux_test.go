@@ -178,7 +178,7 @@ func (s *topicSet) draw(rng *rand.Rand) []float32 {
 func anonymous(tb testing.TB) int64 {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
-		tb.Skip("no figures of the system: ", err)
+		tb.Skip("this machine does not report the memory of a process: ", err)
 	}
 	_, rest, _ := bytes.Cut(status, []byte("RssAnon:"))
 	line, _, _ := bytes.Cut(rest, []byte("kB"))

@@ -69,7 +69,7 @@ func TestLayout(t *testing.T) {
 // of that.
 func TestHolesNeedNoRoom(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("holes are measured only on Linux")
+		t.Skip("this machine does not run Linux, where holes are measured")
 	}
 	s := openTestSnapshots(t, t.TempDir())
 	sent, r, err := s.Open(takeSnapshot(t, s, 7, 1, "data"+string(make([]byte, 4*minPart))))

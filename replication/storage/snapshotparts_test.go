@@ -224,7 +224,7 @@ func failLinks(reason error) failpoint.Hook {
 // snapshots.
 func TestKnownPartsAreIndexed(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("this platform reports no inode numbers")
+		t.Skip("this machine reports no inode numbers")
 	}
 	s, dir := openTestSnapshots(t, t.TempDir()), t.TempDir()
 	files := []string{writeFile(t, dir, "a", "1"), writeFile(t, dir, "b", "2"), writeFile(t, dir, "c", "3")}

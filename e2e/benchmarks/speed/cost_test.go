@@ -79,7 +79,7 @@ func TestMonitorTimerSlack(t *testing.T) {
 	p := harness.StartProcesses(t, 1).Nodes()[0]
 	tasks, err := os.Open(fmt.Sprintf("/proc/%d/task", p.PID()))
 	if err != nil {
-		t.Skip("needs Linux")
+		t.Skip("this machine does not run Linux")
 	}
 	defer tasks.Close()
 	// The threads are listed in the order in which they started.
@@ -91,7 +91,7 @@ func TestMonitorTimerSlack(t *testing.T) {
 	for i, thread := range threads {
 		text, err := os.ReadFile("/proc/" + thread + "/timerslack_ns")
 		if err != nil {
-			t.Skip("needs CAP_SYS_NICE")
+			t.Skip("this machine does not grant CAP_SYS_NICE")
 		}
 		if string(text) == "1000000\n" {
 			slack = append(slack, i)

@@ -11,7 +11,7 @@ import (
 // accepts valid ones.
 func TestRowOutOfRange(t *testing.T) {
 	if active < levelSIMD {
-		t.Skip("no SIMD")
+		t.Skip("this machine has no SIMD instructions")
 	}
 	const stride, rows = 64, 5
 	query, codes := make([]int8, stride), make([]byte, rows*stride)
@@ -41,7 +41,7 @@ func TestRowOutOfRange(t *testing.T) {
 // pass one.
 func TestNoRows(t *testing.T) {
 	if active < levelSIMD {
-		t.Skip("no SIMD")
+		t.Skip("this machine has no SIMD instructions")
 	}
 	dotCodesSIMD(make([]int8, 64), nil, -64, nil, nil)
 	dotCodeRowsSIMD(make([]int8, 64), nil, nil)

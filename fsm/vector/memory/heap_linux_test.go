@@ -15,7 +15,7 @@ import (
 
 func TestHeapAsksForHugePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
-		t.Skip("needs a kernel with transparent huge pages")
+		t.Skip("this machine has no transparent huge pages")
 	}
 	heap := Prepare(2 * prepareStep)
 	if len(heap) != 2 {
