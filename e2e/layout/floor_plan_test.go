@@ -366,7 +366,7 @@ func layerOf(pkg string) layer {
 
 // topFolders lists the directories in the repository's root. It omits hidden directories and the
 // directories in .gitignore, which a local cluster or a release build leaves behind.
-var topFolders = []string{"api", "cmd", "docs", "e2e/harness", "fsm", "internal", "node", "replication"}
+var topFolders = []string{"api", "cmd", "docs", "e2e", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {
 	t.Parallel()
