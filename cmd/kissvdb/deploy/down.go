@@ -94,8 +94,8 @@ func cutDownSections(text string) (string, spans) {
 
 // These patterns match the result of markerWords.
 var (
-	downWords = regexp.MustCompile(`^((migrate|migration|goose|begin) )?(downs?|undo)( (migration|sql|script|section))?$`)
-	upWords   = regexp.MustCompile(`^((migrate|migration|goose|begin) )?ups?( (migration|sql|script|section))?$`)
+	downWords = regexp.MustCompile(`^((migrate|migration|goose|rambler|begin) )?(downs?|undo)( (migration|sql|script|section))?$`)
+	upWords   = regexp.MustCompile(`^((migrate|migration|goose|rambler|begin) )?ups?( (migration|sql|script|section))?$`)
 	// At the top of a file, rollbackWords more likely begins a note on how to undo the file.
 	rollbackWords = regexp.MustCompile(`^((rollback|revert|downgrade)( (migration|sql|script|section))?|create above drop below)$`)
 )
@@ -103,11 +103,25 @@ var (
 // remark matches the explanation in a comment such as "Down: drop the table", with the letter before it.
 var remark = regexp.MustCompile(`(?s)(\pL)(:| -) .*`)
 
-// markerWords returns the words of a comment in lower case, without punctuation and without a remark in parentheses.
+// directive matches a comment in lower case that addresses a tool, whatever its name, and captures the command. Options
+// may follow "+tool command" and "tool:command". The forms "@tool command" and "tool: command" also begin sentences, so
+// they must fill the comment.
+var directive = regexp.MustCompile(`^[-/*\s]*(?:(?:\+\pL[\w.-]*[\s:]+|[@!#]?\pL[\w.-]*:)(\pL+)\b|` +
+	`(?:[+@!#]\pL[\w-]*[\s./]+|\pL[\w.-]*:\s+)(\pL+)\W*$)`)
+
+// markerWords returns the words of a comment in lower case, without punctuation and without a remark in parentheses. Of
+// a directive such as "+micrate Down", it returns only the direction.
 func markerWords(comment string) string {
 	comment, _, _ = strings.Cut(strings.ToLower(comment), "(")
+	if match := directive.FindStringSubmatch(comment); match != nil && isDirection(match[1]+match[2]) {
+		return match[1] + match[2]
+	}
 	isPunctuation := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	return strings.Join(strings.FieldsFunc(comment, isPunctuation), " ")
+}
+
+func isDirection(word string) bool {
+	return downWords.MatchString(word) || upWords.MatchString(word) || rollbackWords.MatchString(word)
 }
 
 // reviewDownMarkers objects to destructive SQL after a comment that suggests a down migration.

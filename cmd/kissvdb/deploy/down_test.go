@@ -57,6 +57,8 @@ func TestDownMarkers(t *testing.T) {
 	for _, marker := range []string{
 		"-- Down", "-- Down Migration", "-- !Downs", "-- //@UNDO", "-- down.sql --", "/* ==== DOWN ==== */", "-- Rollback:",
 		"-- Down migration: remove it", "-- DOWN - remove it", "---- create above / drop below ----",
+		"-- +micrate Down", "--+sql-mig DOWN notransaction", "/* +tool Undo */", "-- +tool Rollback", "-- migrant:down transaction:false",
+		"-- tool: down", "-- @migration.down", "-- @tool down", "-- rambler down",
 	} {
 		db.refuse(files{first: notes + marker + "\n" + wipe}, "1.sql:4: the comment seems to begin a down migration")
 	}
@@ -67,4 +69,20 @@ func TestDownMarkers(t *testing.T) {
 	db.options.Allow = []string{"3"}
 	db.deploy(files{third: "-- Down\n" + wipe})
 	db.expectDeleted("{notes 1}")
+}
+
+func TestMarkersOfAnyTool(t *testing.T) {
+	db := start(t)
+	const prose = "-- Scale down\n-- + scale down\n-- +1 down\n-- Note: down votes go away.\n-- @todo down the road\n-- +tool Download\n"
+	db.deploy(files{first: notes + prose + wipe})
+	db.expectWarnings()
+	db.deploy(files{second: "-- +micrate Down\nSELECT 1;\n-- +micrate Up\n" + wipe + notes})
+	db.expectWarnings("2.sql:1: the comment seems")
+
+	// Once a file has run, it needs no option.
+	db.options.Allow = []string{third}
+	db.deploy(files{third: "-- +micrate Up\nSELECT 1;\n-- +micrate Down\n" + wipe})
+	db.options.Allow = nil
+	db.deploy(files{"migrations/4.sql": notes})
+	db.expectWarnings()
 }
