@@ -21,6 +21,7 @@
 //	drop.go         deciding whether a DROP TABLE may reach other tables
 //	restore.go      rebuilds whose file restores the child tables itself
 //	refill.go       the statements that may restore a child table
+//	values.go       the values that a restored child table must keep
 //	counters.go     AUTOINCREMENT counters
 //	sets.go         replacing the stored sets
 //	sql.go          batches of statements, and their errors

@@ -220,6 +220,75 @@ func TestRestoreOfSomeColumns(t *testing.T) {
 	db.refuse(db.prepare(save+rebuildP+nextFile+restore), "c with 4 rows instead of 2")
 }
 
+// keyed adds a child with a primary key.
+const keyed = `CREATE TABLE k (id INTEGER PRIMARY KEY, p REFERENCES p ON DELETE CASCADE, x DEFAULT 'none');
+	INSERT INTO k VALUES (5, 1, 'a'), (6, 2, 'b'); DELETE FROM c;`
+
+// narrowK rebuilds that child without its column x.
+const narrowK = `CREATE TABLE tmp (id INTEGER PRIMARY KEY, p REFERENCES p); INSERT INTO tmp SELECT id, p FROM k;
+	DROP TABLE k; ALTER TABLE tmp RENAME TO k;`
+
+// TestRestoredValues checks that a restore loses no value that its file does not discard.
+func TestRestoredValues(t *testing.T) {
+	const (
+		rebuild             = "CREATE TABLE b AS SELECT * FROM k;" + rebuildP
+		keys                = " INTO k (id, p) SELECT id, p FROM b;"
+		same, upper, narrow = `[5,1,"a"] [6,2,"b"]`, `[5,1,"A"] [6,2,"B"]`, "[5,1] [6,2]"
+	)
+	for name, c := range map[string]struct {
+		script, rows, refusal string
+		protected             bool
+	}{
+		"omitted":       {script: rebuild + "INSERT OR IGNORE" + keys, rows: same, protected: true},
+		"next file":     {script: rebuild + nextFile + "INSERT OR IGNORE" + keys, rows: same, protected: true},
+		"constant":      {script: rebuild + "INSERT OR IGNORE INTO k SELECT id, p, NULL FROM b", rows: same, protected: true},
+		"only read":     {script: rebuild + "INSERT OR IGNORE INTO k (id, p) SELECT id, p FROM (SELECT * FROM b)", rows: same, protected: true},
+		"for some rows": {script: rebuild + "INSERT OR IGNORE INTO k (id, p) SELECT id, p FROM b LIMIT 1; INSERT OR IGNORE INTO k SELECT * FROM b", rows: same, protected: true},
+		"renamed":       {script: rebuild + "ALTER TABLE k RENAME x TO y; INSERT OR IGNORE" + keys, rows: same, protected: true},
+		"moved": {
+			script: rebuild + "INSERT OR IGNORE" + keys + "ALTER TABLE k ADD y; UPDATE k SET y = x; ALTER TABLE k DROP x", rows: same, protected: true,
+		},
+		"conflict":       {script: rebuild + "INSERT" + keys, refusal: "has kept the rows"},
+		"replaced":       {script: rebuild + "REPLACE" + keys, refusal: "loses values of k (x)"},
+		"narrow backup":  {script: "CREATE TABLE b AS SELECT id, p FROM k;" + rebuildP + "REPLACE" + keys, refusal: "loses values of k (x)"},
+		"replaced later": {script: rebuild + nextDeployment + "REPLACE" + keys, refusal: "loses values of k (x)"},
+
+		"complete":  {script: rebuild + "INSERT INTO k (x, id, p) SELECT x, id, p FROM b", rows: same},
+		"converted": {script: rebuild + "INSERT OR IGNORE INTO k SELECT id, p, upper(x) FROM b", rows: upper},
+		"alias": {
+			script: "CREATE TABLE b AS SELECT id, p, upper(x) AS y FROM k;" + rebuildP + "INSERT INTO k (id, p, x) SELECT id, p, y FROM b", rows: upper,
+		},
+		"nothing to lose": {script: "UPDATE k SET x = 'none';" + rebuild + "INSERT" + keys, rows: `[5,1,"none"] [6,2,"none"]`},
+		"updated":         {script: rebuild + "INSERT" + keys + "UPDATE k SET x = (SELECT x FROM b WHERE b.id = k.id)", rows: same},
+		"new name":        {script: rebuild + "ALTER TABLE k RENAME x TO y; INSERT INTO k (id, p, y) SELECT id, p, x FROM b", rows: same},
+		"dropped before":  {script: rebuild + "ALTER TABLE k DROP x; INSERT" + keys, rows: narrow},
+		"dropped after":   {script: rebuild + "INSERT" + keys + "CREATE TABLE xs AS SELECT id, x FROM b; ALTER TABLE k DROP x", rows: narrow},
+		"rebuilt before":  {script: rebuild + narrowK + "INSERT" + keys, rows: narrow},
+		"rebuilt after":   {script: rebuild + "INSERT" + keys + narrowK, rows: narrow},
+		"set null": {
+			script: "CREATE TABLE n (id PRIMARY KEY, p REFERENCES p ON DELETE SET NULL, x, y); INSERT INTO n VALUES (1, 1, 1, 1);" + nextDeployment +
+				"CREATE TABLE bn AS SELECT id, p FROM n;" + rebuild + "INSERT INTO k SELECT * FROM b; UPDATE n SET y = 2, p = bn.p FROM bn WHERE bn.id = n.id",
+			rows: same,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			last := db.prepare(keyed + nextDeployment + c.script)
+			if c.refusal != "" {
+				db.refuse(last, c.refusal)
+				return
+			}
+			db.deploy(last)
+			db.expect("SELECT * FROM k", c.rows)
+			if c.protected {
+				db.expectWarnings("the rows that refer to p stay")
+			} else {
+				db.expectWarnings()
+			}
+		})
+	}
+}
+
 // TestAllowedRebuild checks that --allow leaves a rebuild protected, unless the file restores its children from backups.
 func TestAllowedRebuild(t *testing.T) {
 	db := start(t)

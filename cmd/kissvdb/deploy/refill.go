@@ -13,9 +13,10 @@ type refill struct {
 	child
 	all    []column // the columns of the child; set only if there are writes
 	writes []*step
-	// route lists the steps through which the last write that reads a backup gets the rows. It begins with the step that
-	// reads the child, and ends with that write. It is nil if no write reads a backup.
-	route []*step
+	// routes has the steps through which each write that reads a backup gets the rows. A route begins with the step that
+	// reads the child, and ends with the write.
+	routes [][]*step
+	route  []*step // the last of the routes, or nil
 }
 
 // findRefills returns a refill for each child. now is the index of the current step.
@@ -52,7 +53,7 @@ func (g *migrator) findRefill(ctx context.Context, drop *step, c child, now int)
 		route := backupRoute(s, drop, versions)
 		// If an earlier file has copied only some of the columns, that copy serves another purpose.
 		if route != nil && (route[0].in == drop.in || f.isSavedBy(route[0])) {
-			f.route = route
+			f.route, f.routes = route, append(f.routes, route)
 		} else if s.in != drop.in {
 			continue
 		}
@@ -109,55 +110,12 @@ func (f refill) hasFreshBackup(pending []*migration) bool {
 	return true
 }
 
-// unconverted returns the columns whose values must not change if the rows come from a fresh backup. A migration may
-// convert the values that it restores, and if it restores the primary key, that identifies each row.
-func (f refill) unconverted() []column {
-	key := slices.DeleteFunc(slices.Clone(f.all), func(c column) bool { return c.PK == 0 })
-	if len(key) > 0 && !slices.ContainsFunc(key, func(c column) bool { return !f.carries(c.Name) }) {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(f.all), func(c column) bool {
-		isRowid := c.PK > 0 && len(key) == 1 && strings.EqualFold(c.Type, "INTEGER")
-		return isRowid || f.carries(c.Name)
-	})
-}
-
 // last returns the step after which the rows must be back.
 func (f refill) last() *step {
 	if f.route != nil {
 		return f.route[len(f.route)-1]
 	}
 	return f.writes[len(f.writes)-1]
-}
-
-// carries reports whether each step between the child and its restoration selects the column.
-func (f refill) carries(column string) bool {
-	return f.route != nil && !slices.ContainsFunc(f.route, func(s *step) bool { return !s.selects(column) })
-}
-
-// selects reports whether the query in s names a column before its condition, or has a * that stands for all columns.
-func (s *step) selects(column string) bool {
-	inQuery := s.Op == syntax.OpUpdate
-	previous, depth := "", 0
-	for token := range syntax.Tokens(s.sql) {
-		word := syntax.TokenName(token)
-		switch token {
-		case "(":
-			depth++
-		case ")":
-			depth--
-		}
-		if depth == 0 && s.Op != syntax.OpUpdate && strings.EqualFold(token, "WHERE") {
-			return false
-		}
-		isStar := token == "*" && slices.Contains([]string{"select", "distinct", ",", "."}, previous)
-		if inQuery && (isStar || word == syntax.FoldName(column)) {
-			return true
-		}
-		inQuery = inQuery || word == "select"
-		previous = word
-	}
-	return false
 }
 
 // couldRestore reports whether the writes could bring back the given number of rows. A list of values needs a

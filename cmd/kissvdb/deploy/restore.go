@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ncruces/go-sqlite3"
-
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
@@ -16,7 +14,7 @@ import (
 // duplicate the rows. If a file writes to all children after a drop, the drop therefore runs as written, on trial. If a
 // row does not come back, the deployment starts over, and protects that drop.
 
-// savedPrefix begins the names of the temporary tables that hold the rows of children during a trial.
+// savedPrefix begins the names of the temporary tables that hold the values of children until they are compared.
 const savedPrefix = "kissvdb_saved_"
 
 // errStartOver asks for a new transaction after a failed trial.
@@ -83,7 +81,7 @@ func (g *migrator) dropForRebuild(ctx context.Context, drop *step, children []ch
 		g.review.warn(drop.at.errorf("the rows that refer to %s stay, because the later statements would not restore them all",
 			drop.Target.Object))
 	}
-	if err := g.expectKept(ctx, drop, drop.index, refills, backedUp); err != nil {
+	if err := g.expectKept(ctx, guard{drop: drop, now: drop.index, allowable: backedUp}, refills); err != nil {
 		return err
 	}
 	return g.dropProtected(ctx, drop)
@@ -118,21 +116,14 @@ func (g *migrator) expectRestored(ctx context.Context, drop *step, f refill) err
 	missing := fmt.Sprintf("SELECT 1 WHERE (SELECT count(*) FROM (%s)) < %d", restored, rows)
 	compared := f.all
 	if f.hasFreshBackup(g.pending) {
-		compared = f.unconverted()
+		compared = f.unconverted(g.pending, drop.index)
 	}
 	if len(compared) > 0 {
-		var names []string
-		for _, c := range compared {
-			names = append(names, sqlite3.QuoteIdentifier(c.Name))
-		}
-		columns := strings.Join(names, ", ")
-		g.trials.saved++
-		saved := fmt.Sprintf("temp.%s%d", savedPrefix, g.trials.saved)
-		save := fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, columns, original)
-		if _, err := g.tx.Exec(ctx, save); err != nil {
+		lost, err := g.saveValues(ctx, compared, original, restored)
+		if err != nil {
 			return err
 		}
-		missing += fmt.Sprintf(" OR EXISTS (SELECT * FROM %s EXCEPT SELECT %s FROM (%s))", saved, columns, restored)
+		missing += " OR EXISTS (" + lost + ")"
 	}
 	for _, s := range f.writes {
 		s.restores = true
@@ -149,49 +140,102 @@ func (g *migrator) expectRestored(ctx context.Context, drop *step, f refill) err
 	return nil
 }
 
-// expectKept guards a protected drop against steps that restore children nevertheless. They can duplicate the rows, or
-// replace them and so empty the tables below. now is the index of the current step, and allowable is true if --allow
-// would run the drop as written.
-func (g *migrator) expectKept(ctx context.Context, drop *step, now int, refills []refill, allowable bool) error {
-	kept := fmt.Sprintf("the rebuild in %s:%d has kept the rows", drop.in.file.name, drop.at.line)
-	remedy := "do not insert them again"
-	if allowable {
-		remedy += ", or keep only the restored rows with --allow " + drop.in.file.name
+// A guard watches the steps that restore children although a rebuild has kept their rows.
+type guard struct {
+	drop      *step
+	now       int  // the index of the current step
+	allowable bool // true if --allow would run the drop as written
+}
+
+// cause says why the rows need not be restored.
+func (k guard) cause() string {
+	return fmt.Sprintf("the rebuild in %s:%d has kept the rows", k.drop.in.file.name, k.drop.at.line)
+}
+
+func (k guard) remedy() string {
+	if k.allowable {
+		return "do not insert them again, or keep only the restored rows with --allow " + k.drop.in.file.name
 	}
+	return "do not insert them again"
+}
+
+// refuse objects to the effect of the steps up to last.
+func (k guard) refuse(r *review, last *step, effect string) error {
+	finding := last.at.errorf("%s, so restoring them %s", k.cause(), effect)
+	if k.allowable {
+		return fmt.Errorf("%w: %s", finding, k.remedy())
+	}
+	return r.refuse(k.drop.in.file, finding, k.remedy())
+}
+
+// expectKept guards a protected drop against steps that restore children nevertheless. They can duplicate the rows, or
+// replace them and so lose values and empty the tables below.
+func (g *migrator) expectKept(ctx context.Context, k guard, refills []refill) error {
 	var last *step
 	for _, f := range refills {
 		for _, s := range f.writes {
-			g.trials.hints[s.at] = kept + " of this table: " + remedy
+			g.trials.hints[s.at] = k.cause() + " of this table: " + k.remedy()
 		}
 		if f.cascades && f.route != nil && (last == nil || f.last().index > last.index) {
 			last = f.last()
+		}
+		if err := g.expectSameValues(ctx, k, f); err != nil {
+			return err
 		}
 	}
 	if last == nil {
 		return nil
 	}
 	for _, f := range refills {
-		later, exists := f.after(last)
-		if !exists {
-			continue
-		}
-		before, err := count(ctx, g.tx, f.rowsAtStake(now))
-		if err != nil {
+		if err := g.expectSameCount(ctx, k, f, last); err != nil {
 			return err
 		}
-		g.after(last, func(ctx context.Context) error {
-			after, err := count(ctx, g.tx, later.rowsAtStake(last.index))
-			if err != nil || after == before || after > before && f.route == nil {
-				return err
-			}
-			finding := last.at.errorf("%s, so restoring them leaves %s with %s instead of %d",
-				kept, later.name(last.index), results.Count(after, "row"), before)
-			if allowable {
-				return fmt.Errorf("%w: %s", finding, remedy)
-			}
-			return g.review.refuse(drop.in.file, finding, remedy)
-		})
 	}
+	return nil
+}
+
+// expectSameValues refuses steps that replace the rows of a child by restored rows that lack some of their values.
+func (g *migrator) expectSameValues(ctx context.Context, k guard, f refill) error {
+	if f.route == nil || !slices.ContainsFunc(f.writes, (*step).replaces) {
+		return nil
+	}
+	columns, last := f.unconverted(g.pending, k.now), f.last()
+	if len(columns) == 0 {
+		return nil
+	}
+	later, _ := f.after(last)
+	lost, err := g.saveValues(ctx, columns, f.rowsAtStake(k.now), later.rowsAtStake(last.index))
+	if err != nil {
+		return err
+	}
+	g.after(last, func(ctx context.Context) error {
+		found, err := count(ctx, g.tx, lost)
+		if found == 0 && !isRefusal(err) { // The query is refused if a compared column is gone.
+			return err
+		}
+		names := strings.ReplaceAll(quoteColumns(columns), `"`, "")
+		return k.refuse(g.review, last, fmt.Sprintf("loses values of %s (%s)", later.name(last.index), names))
+	})
+	return nil
+}
+
+// expectSameCount refuses the steps up to last if they delete rows of a child, or add rows from its backup.
+func (g *migrator) expectSameCount(ctx context.Context, k guard, f refill, last *step) error {
+	later, exists := f.after(last)
+	if !exists {
+		return nil
+	}
+	before, err := count(ctx, g.tx, f.rowsAtStake(k.now))
+	if err != nil {
+		return err
+	}
+	g.after(last, func(ctx context.Context) error {
+		after, err := count(ctx, g.tx, later.rowsAtStake(last.index))
+		if err != nil || after == before || after > before && f.route == nil {
+			return err
+		}
+		return k.refuse(g.review, last, fmt.Sprintf("leaves %s with %s instead of %d", later.name(last.index), results.Count(after, "row"), before))
+	})
 	return nil
 }
 
@@ -209,5 +253,5 @@ func (g *migrator) expectKeptEarlier(ctx context.Context, r *rebuild) error {
 	if err != nil {
 		return err
 	}
-	return g.expectKept(ctx, drop, now, refills, false)
+	return g.expectKept(ctx, guard{drop: drop, now: now}, refills)
 }

@@ -1,0 +1,170 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// A migration may convert the values that it takes from a backup, and may discard a column. Each other value of a
+// restored child must stay as it is.
+
+// unconverted returns the columns whose values must not change if the rows come from a backup. now is the index of the
+// current step.
+func (f refill) unconverted(pending []*migration, now int) []column {
+	key := f.key()
+	return slices.DeleteFunc(slices.Clone(f.all), func(c column) bool {
+		isRowid := c.PK > 0 && len(key) == 1 && strings.EqualFold(c.Type, "INTEGER")
+		omits := func(route []*step) bool { return !f.carries(route, c.Name) }
+		return isRowid || !slices.ContainsFunc(f.routes, omits) || f.discards(pending, now, c.Name)
+	})
+}
+
+// key returns the columns of the child's primary key.
+func (f refill) key() []column {
+	return slices.DeleteFunc(slices.Clone(f.all), func(c column) bool { return c.PK == 0 })
+}
+
+// carries reports whether each step of a route selects the column, and the last step stores it. An UPDATE also accounts
+// for each column that it names.
+func (f refill) carries(route []*step, name string) bool {
+	write := route[len(route)-1]
+	if write.Op == syntax.OpUpdate {
+		return write.selects(name)
+	}
+	names := []string{name}
+	for _, s := range route {
+		if !slices.ContainsFunc(names, s.selects) {
+			return false
+		}
+		names = append(names, s.aliases(names)...)
+	}
+	targets := write.targets()
+	return targets == nil || slices.ContainsFunc(targets, func(target string) bool {
+		// A column that the child does not have yet may be the new place of the values.
+		isNew := !slices.ContainsFunc(f.all, func(c column) bool { return syntax.FoldName(c.Name) == target })
+		return isNew || target == syntax.FoldName(name)
+	})
+}
+
+// discards reports whether the steps after now drop a column, or set it from a backup, before any of them uses its values.
+func (f refill) discards(pending []*migration, now int, name string) bool {
+	name = syntax.FoldName(name)
+	for s := range allSteps(pending) {
+		if s.index <= now || slices.Contains(f.writes, s) {
+			continue
+		}
+		changes, route := s.table == f.table, s.routeFrom(f.table)
+		readsBackup := route != nil && route[0].index <= now && route[0].Type != "view"
+		switch {
+		case changes && (s.dropsTable() || s.Op == syntax.OpDropColumn && s.Operand == name):
+			return true
+		case !s.names(name) && !s.selects(name):
+		case changes && s.Op == syntax.OpUpdate && readsBackup && route[0].selects(name):
+			return true
+		case changes || route != nil && !readsBackup:
+			return false
+		}
+	}
+	return false
+}
+
+// selects reports whether the query in s names a column before its condition, or has a * that stands for all columns.
+func (s *step) selects(column string) bool {
+	inQuery := s.Op == syntax.OpUpdate
+	previous, depth := "", 0
+	for token := range syntax.Tokens(s.sql) {
+		word := syntax.TokenName(token)
+		switch token {
+		case "(":
+			depth++
+		case ")":
+			depth--
+		}
+		if depth == 0 && s.Op != syntax.OpUpdate && strings.EqualFold(token, "WHERE") {
+			return false
+		}
+		isStar := token == "*" && slices.Contains([]string{"select", "distinct", ",", "."}, previous)
+		if inQuery && (isStar || word == syntax.FoldName(column)) {
+			return true
+		}
+		inQuery = inQuery || word == "select"
+		previous = word
+	}
+	return false
+}
+
+// names reports whether s contains the given folded name.
+func (s *step) names(name string) bool {
+	for token := range syntax.Tokens(s.sql) {
+		if syntax.TokenName(token) == name {
+			return true
+		}
+	}
+	return false
+}
+
+// aliases returns the names that AS gives to the results of s that use one of the given columns.
+func (s *step) aliases(columns []string) (aliases []string) {
+	previous, depth, uses := "", 0, false
+	for token := range syntax.Tokens(s.sql) {
+		word := syntax.TokenName(token)
+		switch {
+		case token == "(":
+			depth++
+		case token == ")":
+			depth--
+		case depth == 0 && (token == "," || word == "from"):
+			uses = false
+		case depth == 0 && uses && previous == "as":
+			aliases = append(aliases, word)
+		case slices.ContainsFunc(columns, func(c string) bool { return syntax.FoldName(c) == word }):
+			uses = true
+		}
+		previous = word
+	}
+	return aliases
+}
+
+// targets returns the folded names in the column list of an INSERT, or nil if it has no list.
+func (s *step) targets() (names []string) {
+	afterInto, inList := false, false
+	for token := range syntax.Tokens(s.sql) {
+		switch word := syntax.FoldName(token); {
+		case !afterInto:
+			afterInto = word == "into"
+		case word == ")" || word == "select" || word == "values" || word == "with":
+			return names
+		case word == "(":
+			inList = true
+		case inList && word != ",":
+			names = append(names, syntax.TokenName(token))
+		}
+	}
+	return names
+}
+
+// replaces reports whether s puts new rows in the place of conflicting rows, unlike an upsert, which keeps their other
+// values.
+func (s *step) replaces() bool { return s.Overwrites && !syntax.HasToken(s.sql, "DO") }
+
+// saveValues copies some columns of the query original. It returns a query for the copied rows that the query later lacks.
+func (g *migrator) saveValues(ctx context.Context, columns []column, original, later string) (missing string, err error) {
+	g.trials.saved++
+	saved, names := fmt.Sprintf("temp.%s%d", savedPrefix, g.trials.saved), quoteColumns(columns)
+	_, err = g.tx.Exec(ctx, fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, names, original))
+	return fmt.Sprintf("SELECT * FROM %s EXCEPT SELECT %s FROM (%s)", saved, names, later), err
+}
+
+func quoteColumns(columns []column) string {
+	var names []string
+	for _, c := range columns {
+		names = append(names, sqlite3.QuoteIdentifier(c.Name))
+	}
+	return strings.Join(names, ", ")
+}
