@@ -214,6 +214,54 @@ func TestRestoreInLaterDeployment(t *testing.T) {
 	db.refuse(db.prepare(saveC+rebuildP+nextFile+"SELECT 1"+nextDeployment+restoreC), "c with 4 rows instead of 2")
 }
 
+// TestRepair restores a child after an earlier deployment has saved it and rebuilt its parent.
+func TestRepair(t *testing.T) {
+	const (
+		// lost leaves the state of a database in which the rebuild has deleted the rows, and a new row has arrived since.
+		lost     = "DELETE FROM k; INSERT INTO k VALUES (7, 1, 'new')"
+		restore  = "INSERT INTO k SELECT * FROM b; DROP TABLE b"
+		repaired = `[5,1,"a"] [6,2,"b"] [7,1,"new"]`
+		doubt    = "3.sql:3 ran in an earlier deployment, and may have kept the rows"
+		advice   = "insert only the missing rows with their primary keys, or accept this with --allow 4.sql"
+	)
+	for name, c := range map[string]struct{ since, script, refusal, rows string }{
+		"lost":         {since: lost, script: restore, rows: repaired},
+		"some lost":    {since: lost + ", (5, 1, 'a')", script: "INSERT OR IGNORE INTO k SELECT * FROM b", rows: repaired},
+		"kept":         {since: "SELECT 1", script: restore, refusal: doubt},
+		"new ids":      {since: lost, script: "INSERT INTO k (p, x) SELECT p, x FROM b", refusal: advice, rows: `[7,1,"new"] [8,1,"a"] [9,2,"b"]`},
+		"shifted ids":  {since: "UPDATE k SET x = 'z'", script: "INSERT INTO k SELECT id + 10, p, x FROM b", refusal: "k with 4 rows instead of 2"},
+		"id is reused": {since: lost + ", (5, 1, 'new')", script: "REPLACE INTO k SELECT * FROM b", refusal: doubt},
+		"id is free":   {since: "DELETE FROM k WHERE id = 6", script: "INSERT INTO k (p, x) SELECT p, x FROM b LIMIT 1", refusal: doubt},
+		"key is taken": {since: lost + ", (5, 1, 'new')", script: restore, refusal: "with new keys and --allow 4.sql if newer rows"},
+		"two children": {since: lost + "; DELETE FROM j WHERE x = 1", script: restore + "; INSERT OR IGNORE INTO j SELECT * FROM bj", rows: repaired},
+		"no key": {
+			since: "UPDATE k SET x = 'z'", script: "INSERT INTO c SELECT * FROM saved", refusal: doubt, rows: `[5,1,"z"] [6,2,"z"]`,
+		},
+		"set null": {
+			since:  lost + "; UPDATE n SET p = NULL WHERE id = 1",
+			script: "UPDATE n SET p = bn.p FROM bn WHERE bn.id = n.id;" + restore, rows: repaired,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			last := db.prepare(keyed + `INSERT INTO c VALUES (1, 'a');
+				CREATE TABLE n (id PRIMARY KEY, p REFERENCES p ON DELETE SET NULL); INSERT INTO n VALUES (1, 1), (2, 2);
+				CREATE TABLE j (p REFERENCES p ON DELETE CASCADE, x, PRIMARY KEY (p, x)); INSERT INTO j VALUES (1, 1), (1, 2);
+				CREATE TABLE bj AS SELECT * FROM j; CREATE TABLE b AS SELECT * FROM k; CREATE TABLE bn AS SELECT * FROM n;` + saveC +
+				nextDeployment + rebuildP + nextDeployment + c.script)
+			db.run(c.since)
+			if c.refusal != "" {
+				db.refuse(last, c.refusal)
+				db.options.Allow = []string{"4.sql"}
+			}
+			if c.rows != "" {
+				db.deploy(last)
+				db.expect("SELECT * FROM k", c.rows)
+			}
+		})
+	}
+}
+
 func TestRestoreOfSomeColumns(t *testing.T) {
 	db := start(t)
 	const save, restore = "CREATE TABLE b AS SELECT p FROM c;", "ALTER TABLE c DROP x; INSERT INTO c SELECT p FROM b"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // Some migrations expect a rebuild to empty the child tables, and insert their rows again. Protecting such a drop would
@@ -140,30 +141,52 @@ func (g *migrator) expectRestored(ctx context.Context, drop *step, f refill) err
 	return nil
 }
 
-// A guard watches the steps that restore children although a rebuild has kept their rows.
+// A guard watches the steps that restore children although a rebuild has kept their rows, or may have kept them.
 type guard struct {
 	drop      *step
 	now       int  // the index of the current step
 	allowable bool // true if --allow would run the drop as written
+	// late is true if the drop has run in an earlier deployment. Version 0.8.0 protected no drop, and the history does not
+	// say which version has run a file, so the rows may be there or not.
+	late bool
 }
 
 // cause says why the rows need not be restored.
 func (k guard) cause() string {
-	return fmt.Sprintf("the rebuild in %s:%d has kept the rows", k.drop.in.file.name, k.drop.at.line)
+	rebuild := fmt.Sprintf("the rebuild in %s:%d", k.drop.in.file.name, k.drop.at.line)
+	if k.late {
+		return rebuild + " ran in an earlier deployment, and may have kept the rows"
+	}
+	return rebuild + " has kept the rows"
 }
 
 func (k guard) remedy() string {
+	if k.late {
+		return "insert only the missing rows with their primary keys"
+	}
 	if k.allowable {
 		return "do not insert them again, or keep only the restored rows with --allow " + k.drop.in.file.name
 	}
 	return "do not insert them again"
 }
 
+// hint explains a conflict in a step that restores a child.
+func (k guard) hint(s *step) string {
+	hint := k.cause() + " of this table: " + k.remedy()
+	if k.late {
+		hint += ", or with new keys and --allow " + s.in.file.name + " if newer rows have taken those keys"
+	}
+	return hint
+}
+
 // refuse objects to the effect of the steps up to last.
 func (k guard) refuse(r *review, last *step, effect string) error {
-	finding := last.at.errorf("%s, so restoring them %s", k.cause(), effect)
+	finding := last.at.errorf("%s; restoring them %s", k.cause(), effect)
 	if k.allowable {
 		return fmt.Errorf("%w: %s", finding, k.remedy())
+	}
+	if k.late {
+		return r.refuse(last.in.file, finding, k.remedy())
 	}
 	return r.refuse(k.drop.in.file, finding, k.remedy())
 }
@@ -174,7 +197,7 @@ func (g *migrator) expectKept(ctx context.Context, k guard, refills []refill) er
 	var last *step
 	for _, f := range refills {
 		for _, s := range f.writes {
-			g.trials.hints[s.at] = k.cause() + " of this table: " + k.remedy()
+			g.trials.hints[s.at] = k.hint(s)
 		}
 		if f.cascades && f.route != nil && (last == nil || f.last().index > last.index) {
 			last = f.last()
@@ -219,7 +242,7 @@ func (g *migrator) expectSameValues(ctx context.Context, k guard, f refill) erro
 	return nil
 }
 
-// expectSameCount refuses the steps up to last if they delete rows of a child, or add rows from its backup.
+// expectSameCount refuses the steps up to last if they delete rows of a child, or add rows that may be duplicates.
 func (g *migrator) expectSameCount(ctx context.Context, k guard, f refill, last *step) error {
 	later, exists := f.after(last)
 	if !exists {
@@ -229,14 +252,55 @@ func (g *migrator) expectSameCount(ctx context.Context, k guard, f refill, last 
 	if err != nil {
 		return err
 	}
+	isSuspect, err := g.suspectCondition(ctx, k, f)
+	if err != nil {
+		return err
+	}
+	countSuspects := func(ctx context.Context, rows string) (int64, error) {
+		return count(ctx, g.tx, fmt.Sprintf("SELECT 1 FROM (%s) WHERE %s", rows, isSuspect))
+	}
+	suspects, err := countSuspects(ctx, f.rowsAtStake(k.now))
+	if err != nil {
+		return err
+	}
 	g.after(last, func(ctx context.Context) error {
-		after, err := count(ctx, g.tx, later.rowsAtStake(last.index))
-		if err != nil || after == before || after > before && f.route == nil {
+		rows := later.rowsAtStake(last.index)
+		after, err := count(ctx, g.tx, rows)
+		if err != nil || after == before {
 			return err
 		}
-		return k.refuse(g.review, last, fmt.Sprintf("leaves %s with %s instead of %d", later.name(last.index), results.Count(after, "row"), before))
+		if after > before { // The query for suspects is refused if a column of the key is gone.
+			if n, err := countSuspects(ctx, rows); n <= suspects && !isRefusal(err) {
+				return err
+			}
+		}
+		effect := fmt.Sprintf("leaves %s with %s instead of %d", later.name(last.index), results.Count(after, "row"), before)
+		return k.refuse(g.review, last, effect)
 	})
 	return nil
+}
+
+// suspectCondition returns an SQL condition for the rows that may be duplicates if the writes of f add them. A row that
+// has a primary key of the backup is no duplicate, because its original would have caused a conflict. Without a key,
+// nothing tells a deleted row from a row that has been updated since the backup.
+func (g *migrator) suspectCondition(ctx context.Context, k guard, f refill) (string, error) {
+	const none, all = "0", "1"
+	inserts := slices.ContainsFunc(f.writes, func(s *step) bool { return s.Op == syntax.OpInsert })
+	if f.route == nil || k.late && !inserts {
+		return none, nil
+	}
+	backup, key := f.route[0].table, f.key()
+	if !k.late || !f.insertsByKey() || !backup.existsAfter(k.now) {
+		return all, nil
+	}
+	name := backup.nameAfter(k.now).Object
+	columns, err := readColumns(ctx, g.tx, name)
+	if err != nil || slices.ContainsFunc(key, func(c column) bool { return !hasColumn(columns, c.Name) }) {
+		return all, err
+	}
+	// The migration may change or drop the backup before all children are restored.
+	saved, err := g.saveColumns(ctx, key, "SELECT * FROM "+quoteTable(name))
+	return fmt.Sprintf("((%s) IN %s) IS NOT 1", quoteColumns(key), saved), err
 }
 
 // expectKeptEarlier is expectKept for a rebuild that has run, whose children a pending file may restore.
@@ -253,5 +317,5 @@ func (g *migrator) expectKeptEarlier(ctx context.Context, r *rebuild) error {
 	if err != nil {
 		return err
 	}
-	return g.expectKept(ctx, guard{drop: drop, now: now}, refills)
+	return g.expectKept(ctx, guard{drop: drop, now: now, late: true}, refills)
 }

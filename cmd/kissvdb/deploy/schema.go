@@ -48,3 +48,7 @@ type column struct {
 func readColumns(ctx context.Context, q querier, table string) ([]column, error) {
 	return query[column](ctx, q, "SELECT name, type, pk FROM pragma_table_info(?, 'main')", table)
 }
+
+func hasColumn(columns []column, name string) bool {
+	return slices.ContainsFunc(columns, func(c column) bool { return syntax.FoldName(c.Name) == syntax.FoldName(name) })
+}

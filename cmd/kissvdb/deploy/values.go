@@ -30,6 +30,16 @@ func (f refill) key() []column {
 	return slices.DeleteFunc(slices.Clone(f.all), func(c column) bool { return c.PK == 0 })
 }
 
+// insertsByKey reports whether the rows from a backup keep their primary keys, and leave existing rows alone.
+func (f refill) insertsByKey() bool {
+	key := f.key()
+	return len(key) > 0 && !slices.ContainsFunc(f.routes, func(route []*step) bool {
+		write := route[len(route)-1]
+		omits := func(c column) bool { return !f.carries(route, c.Name) }
+		return write.Overwrites || write.table != f.table || write.Op == syntax.OpInsert && slices.ContainsFunc(key, omits)
+	})
+}
+
 // carries reports whether each step of a route selects the column, and the last step stores it. An UPDATE also accounts
 // for each column that it names.
 func (f refill) carries(route []*step, name string) bool {
@@ -47,8 +57,7 @@ func (f refill) carries(route []*step, name string) bool {
 	targets := write.targets()
 	return targets == nil || slices.ContainsFunc(targets, func(target string) bool {
 		// A column that the child does not have yet may be the new place of the values.
-		isNew := !slices.ContainsFunc(f.all, func(c column) bool { return syntax.FoldName(c.Name) == target })
-		return isNew || target == syntax.FoldName(name)
+		return !hasColumn(f.all, target) || target == syntax.FoldName(name)
 	})
 }
 
@@ -153,12 +162,18 @@ func (s *step) targets() (names []string) {
 // values.
 func (s *step) replaces() bool { return s.Overwrites && !syntax.HasToken(s.sql, "DO") }
 
+// saveColumns copies some columns of a query into a temporary table, and returns its name.
+func (g *migrator) saveColumns(ctx context.Context, columns []column, rows string) (string, error) {
+	g.trials.saved++
+	saved := fmt.Sprintf("temp.%s%d", savedPrefix, g.trials.saved)
+	_, err := g.tx.Exec(ctx, fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, quoteColumns(columns), rows))
+	return saved, err
+}
+
 // saveValues copies some columns of the query original. It returns a query for the copied rows that the query later lacks.
 func (g *migrator) saveValues(ctx context.Context, columns []column, original, later string) (missing string, err error) {
-	g.trials.saved++
-	saved, names := fmt.Sprintf("temp.%s%d", savedPrefix, g.trials.saved), quoteColumns(columns)
-	_, err = g.tx.Exec(ctx, fmt.Sprintf("CREATE TABLE %s AS SELECT %s FROM (%s)", saved, names, original))
-	return fmt.Sprintf("SELECT * FROM %s EXCEPT SELECT %s FROM (%s)", saved, names, later), err
+	saved, err := g.saveColumns(ctx, columns, original)
+	return fmt.Sprintf("SELECT * FROM %s EXCEPT SELECT %s FROM (%s)", saved, quoteColumns(columns), later), err
 }
 
 func quoteColumns(columns []column) string {
