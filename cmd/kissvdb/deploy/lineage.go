@@ -19,6 +19,7 @@ type table struct {
 	created *step    // nil if no migration creates it
 	dropped *step    // nil if no migration drops it
 	fills   []*step  // the steps that give it rows of other tables
+	updates []*step  // the steps that update its rows
 	seeded  bool     // true if a migration inserts rows that come from no table
 	parents []string // the names to which its foreign keys refer
 	stored  *object  // its definition before the deployment, or nil if it did not exist then
@@ -183,6 +184,8 @@ func (l *lineage) add(s *step) {
 		if len(s.reads) > 0 && (!selectsNothing.MatchString(s.sql) || syntax.HasToken(s.sql, "UNION")) {
 			t.fills = append(t.fills, s)
 		}
+	case syntax.OpUpdate:
+		t.updates = append(t.updates, s)
 	case syntax.OpRename:
 		l.vacate(s)
 		l.name(t, syntax.Name{Schema: t.lastName().Schema, Object: s.Operand}, s)

@@ -262,6 +262,30 @@ func TestRepair(t *testing.T) {
 	}
 }
 
+// TestRepairFromConvertedKeys checks that the keys of a backup prove nothing unless they are the keys of the child.
+func TestRepairFromConvertedKeys(t *testing.T) {
+	for save, converts := range map[string]bool{
+		"CREATE TABLE b AS SELECT id + 10 AS id, p, x FROM k;":                         true,
+		"CREATE TABLE b (id, p, x); INSERT INTO b SELECT 10 + k.id, p, x FROM k;":      true,
+		"CREATE TABLE b AS SELECT * FROM k; UPDATE b SET id = id + 10;":                true,
+		"CREATE TABLE b AS SELECT k.* FROM k; UPDATE b SET x = upper(x);":              false,
+		`CREATE TABLE b (id, p, x); INSERT INTO b SELECT k."id", p, upper(x) FROM k;`:  false,
+		"CREATE TABLE b AS SELECT DISTINCT id AS id, p, coalesce(x, 'none') x FROM k;": false,
+	} {
+		t.Run(save, func(t *testing.T) {
+			db := start(t)
+			last := db.prepare(keyed + save + rebuildP + nextDeployment + "INSERT INTO k SELECT * FROM b")
+			if converts {
+				db.refuse(last, "k with 4 rows instead of 2")
+				return
+			}
+			db.run("DELETE FROM k WHERE id = 5; UPDATE k SET id = 7")
+			db.deploy(last)
+			db.expect("SELECT id FROM k", "[5] [6] [7]")
+		})
+	}
+}
+
 func TestRestoreOfSomeColumns(t *testing.T) {
 	db := start(t)
 	const save, restore = "CREATE TABLE b AS SELECT p FROM c;", "ALTER TABLE c DROP x; INSERT INTO c SELECT p FROM b"

@@ -293,6 +293,9 @@ func (g *migrator) suspectCondition(ctx context.Context, k guard, f refill) (str
 	if !k.late || !f.insertsByKey() || !backup.existsAfter(k.now) {
 		return all, nil
 	}
+	if slices.ContainsFunc(key, func(c column) bool { return backup.mayConvert(c.Name, k.now) }) {
+		return all, nil
+	}
 	name := backup.nameAfter(k.now).Object
 	columns, err := readColumns(ctx, g.tx, name)
 	if err != nil || slices.ContainsFunc(key, func(c column) bool { return !hasColumn(columns, c.Name) }) {

@@ -108,6 +108,40 @@ func (s *step) selects(column string) bool {
 	return false
 }
 
+// mayConvert reports whether the steps up to now may have given a backup other values of a column than its source had.
+func (t *table) mayConvert(column string, now int) bool {
+	name := syntax.FoldName(column)
+	return slices.ContainsFunc(t.fills, func(s *step) bool { return s.index <= now && !s.copies(name) }) ||
+		slices.ContainsFunc(t.updates, func(s *step) bool { return s.index <= now && s.names(name) })
+}
+
+// copies reports whether a result of the query in s is just the column with the given folded name, or a *.
+func (s *step) copies(name string) bool {
+	var result []string
+	inResults, depth := false, 0
+	for token := range syntax.Tokens(s.sql) {
+		switch word := syntax.FoldName(token); {
+		case token == "(":
+			depth++
+		case token == ")":
+			depth--
+		case depth > 0:
+		case word == "select" || word == "distinct":
+			inResults, result = true, nil
+		case inResults && (word == "," || word == "from"):
+			if slices.Contains([]string{"*", name, name + " as " + name}, strings.Join(result, " ")) {
+				return true
+			}
+			inResults, result = word == ",", nil
+		case token == "." && len(result) == 1:
+			result = nil
+		default:
+			result = append(result, syntax.TokenName(token))
+		}
+	}
+	return false
+}
+
 // names reports whether s contains the given folded name.
 func (s *step) names(name string) bool {
 	for token := range syntax.Tokens(s.sql) {
