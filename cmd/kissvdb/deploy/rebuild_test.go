@@ -337,6 +337,12 @@ func TestRestoredValues(t *testing.T) {
 		"dropped after":   {script: rebuild + "INSERT" + keys + "CREATE TABLE xs AS SELECT id, x FROM b; ALTER TABLE k DROP x", rows: narrow},
 		"rebuilt before":  {script: rebuild + narrowK + "INSERT" + keys, rows: narrow},
 		"rebuilt after":   {script: rebuild + "INSERT" + keys + narrowK, rows: narrow},
+		"trigger": {
+			script: `CREATE TABLE n (id PRIMARY KEY, p REFERENCES p ON DELETE SET NULL, version); INSERT INTO n VALUES (1, 1, 1);
+				CREATE TRIGGER touch AFTER UPDATE ON n BEGIN UPDATE n SET version = version + 1 WHERE id = new.id; END;` + nextDeployment +
+				"CREATE TABLE bn AS SELECT id, p FROM n;" + rebuild + "INSERT INTO k SELECT * FROM b; UPDATE n SET p = bn.p FROM bn WHERE bn.id = n.id",
+			rows: same,
+		},
 		"set null": {
 			script: "CREATE TABLE n (id PRIMARY KEY, p REFERENCES p ON DELETE SET NULL, x, y); INSERT INTO n VALUES (1, 1, 1, 1);" + nextDeployment +
 				"CREATE TABLE bn AS SELECT id, p FROM n;" + rebuild + "INSERT INTO k SELECT * FROM b; UPDATE n SET y = 2, p = bn.p FROM bn WHERE bn.id = n.id",

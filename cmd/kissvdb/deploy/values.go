@@ -41,11 +41,14 @@ func (f refill) insertsByKey() bool {
 }
 
 // carries reports whether each step of a route selects the column, and the last step stores it. An UPDATE also accounts
-// for each column that it names.
+// for each column that it names. If it finds the rows by their keys, it accounts for all columns except the reference,
+// because the drop has left them alone, and only a trigger such as one that sets a timestamp can change them.
 func (f refill) carries(route []*step, name string) bool {
 	write := route[len(route)-1]
 	if write.Op == syntax.OpUpdate {
-		return write.selects(name)
+		key := f.key()
+		byKey := len(key) > 0 && !slices.ContainsFunc(key, func(c column) bool { return !write.selects(c.Name) })
+		return write.selects(name) || byKey && !slices.Contains(f.columns, syntax.FoldName(name))
 	}
 	names := []string{name}
 	for _, s := range route {
