@@ -183,12 +183,12 @@ func (w *walkthrough) offline(commands string) string {
 	w.t.Helper()
 	root := harness.Root()
 	harness.Path("api/client") // The examples are compiled with the client.
-	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
-		dir, err := exec.Command("go", "env", name).Output()
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOFLAGS"} {
+		value, err := exec.Command("go", "env", name).Output()
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		w.environ = append(w.environ, name+"="+strings.TrimSpace(string(dir)))
+		w.environ = append(w.environ, name+"="+strings.TrimSpace(string(value)))
 	}
 	w.environ = append(w.environ, "GOPROXY=off", "GOSUMDB=off")
 	replace := fmt.Sprintf("go mod edit -replace '%s=%s'\n", strings.TrimSuffix(harness.Module, "/"), root)
