@@ -6,7 +6,7 @@ exec </dev/null
 unset GOFLAGS
 
 tools=$(mktemp -d)
-trap 'rm -rf "$tools"' EXIT
+trap 'stop_background; rm -rf "$tools"' EXIT
 
 # debian installs packages that are missing.
 debian() {
@@ -47,9 +47,12 @@ thirdparty() {
   selected "$@" -count=1 -tools "$tools/thirdparty"
 }
 
-# race tests packages with the race detector. The SQL engine is left out: it is C translated to Go and
-# would be ten times slower, and each connection belongs to one goroutine at a time.
-race() { go test -vet=off -race -short -count=1 -gcflags='github.com/ncruces/...=-race=false' "$@"; }
+# The race detector leaves out the SQL engine: it is C translated to Go and would be ten times slower, and each
+# connection belongs to one goroutine at a time.
+race_flags=(-race -gcflags='github.com/ncruces/...=-race=false')
+
+# race runs the short tests of packages with the race detector.
+race() { go test -vet=off "${race_flags[@]}" -short -count=1 "$@"; }
 
 # fuzz_target runs one target. Go before 1.27 may report the end of -fuzztime as a
 # failure whose only message is "context deadline exceeded" (go.dev/issue/75804):
@@ -93,6 +96,36 @@ present() {
 # obstacles holds the reason for each step that cannot run on this machine.
 declare -A obstacles=()
 
+# background names the steps that run beside the later steps, on the processor time that those leave.
+background=()
+# running maps each such step to its process group, until it has been waited for.
+declare -A running=()
+
+start_background() {
+  set -m # This gives the step a process group of its own.
+  (renice -n 19 -p "$BASHPID" >/dev/null; "step_$1") >"$tools/$1.log" 2>&1 &
+  running[$1]=$!
+  set +m
+}
+
+# finish_background waits for the steps in the background, prints their output, and fails if one of them has failed.
+finish_background() {
+  local step status=0
+  for step in "${!running[@]}"; do
+    printf '\n== %s, from the background (%d s)\n' "$step" "$SECONDS"
+    wait "${running[$step]}" || status=$?
+    unset "running[$step]"
+    cat "$tools/$step.log"
+    [ "$status" = 0 ] || exit "$status"
+  done
+}
+
+stop_background() {
+  local group
+  for group in "${running[@]}"; do kill -- "-$group" 2>/dev/null || true; done
+  wait
+}
+
 # run_steps runs the steps named in its arguments, where "all" names each step in the array $steps. If one of them
 # has an obstacle, it fails before the first step. Without arguments, it runs the steps that have no obstacle, and
 # the summary lists the others.
@@ -110,8 +143,9 @@ run_steps() {
   for current in "$@"; do
     [ -z "${obstacles[$current]:-}" ] || continue
     printf '\n== %s (%d s)\n' "$current" "$SECONDS"
-    "step_$current"
+    if [[ " ${background[*]} " = *" $current "* ]]; then start_background "$current"; else "step_$current"; fi
   done
+  finish_background
   printf '\n== done (%d s)\n' "$SECONDS"
   [ ${#skipped[@]} -eq 0 ] || printf 'SKIPPED in %s\n' "${skipped[@]}"
 }
