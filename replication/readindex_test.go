@@ -154,11 +154,13 @@ func (l valveListener) Accept() (net.Conn, error) {
 func TestOldAnswersConfirmNothing(t *testing.T) {
 	t.Parallel()
 	answers, calls := newValve(), newValve()
+	var rounds atomic.Int64 // how often n1 has begun to confirm its leadership
 	c := startCluster(t, 3, nil)
 	c.leader()
 	c.stop("n1")
 	old := c.start("n1", func(cfg *Config) {
 		cfg.Timeouts.Heartbeat = 10 * time.Second // Keep n1 from stepping down while it hears nothing.
+		cfg.Settle = func(context.Context) { rounds.Add(1) }
 		cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 			if err != nil {
@@ -199,6 +201,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	propose(t, next, "new")
 
 	answers.hold() // Hold newer answers in a second group, which is released later.
+	before := rounds.Load()
 	var reading sync.WaitGroup
 	for range 20 {
 		reading.Go(func() {
@@ -209,7 +212,8 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 			}
 		})
 	}
-	testenv.Eventually(t, "they have asked", func() bool { return answers.held() > 0 })
+	// The questions may not reach the network yet, because a connection can still wait for an old answer to its preface.
+	testenv.Eventually(t, "the reads have begun", func() bool { return rounds.Load() > before })
 	asked := answers.held()
 	answers.release()
 	testenv.Eventually(t, "the old answers are taken, since newer ones arrive", func() bool { return answers.held() > asked })
