@@ -15,6 +15,9 @@ import (
 // An event is a line of go test -json. Test is empty if the event concerns the whole package.
 type event struct{ Action, Package, Test, Output string }
 
+// noMatch is what a test binary prints if -run selects nothing, even if it selects the parent of a missing subtest.
+const noMatch = "testing: warning: no tests to run\n"
+
 // A report follows one run of go test.
 type report struct {
 	out     io.Writer
@@ -125,7 +128,7 @@ func (r *report) endPackage(e event, p *progress) {
 				r.print(p.output[test])
 			}
 		}
-	} else if p.ended == 0 && !r.whole {
+	} else if !r.whole && (p.ended == 0 || slices.Contains(p.output[""], noMatch)) {
 		r.problemf("no test of %s was selected", e.Package)
 	}
 	r.print(p.output[""])

@@ -37,6 +37,7 @@ func TestReport(t *testing.T) {
 		{run: "Fails", printed: "wrong result", problem: "has failed"},
 		{run: "Panics", printed: "out of order", problem: "has failed"},
 		{run: "Nothing", problem: "no test of"},
+		{run: "Parent/nothing", problem: "no test of"},
 		{run: "Nothing", script: other},
 		{run: "OptIn", problem: "was selected, but skipped: needs -flag"},
 		{run: "Parent", problem: "TestParent/child"},
