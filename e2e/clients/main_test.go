@@ -18,10 +18,12 @@ const clientDir = "../../api/client/"
 
 // statScripts makes Go's test cache notice a change of the clients or the console, whose files only an interpreter reads.
 var statScripts = sync.OnceFunc(func() {
-	_ = filepath.WalkDir("../../api", func(path string, _ fs.DirEntry, _ error) error {
-		_, _ = os.Stat(path) // The interpreter reports missing files.
-		return nil
-	})
+	for _, dir := range []string{clientDir + "js", clientDir + "python", clientDir + "testdata", "../../api/console"} {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+			_, _ = os.Stat(path) // The interpreter reports missing files.
+			return nil
+		})
+	}
 })
 
 // url is the address of a node for the benchmarks.
