@@ -7,7 +7,7 @@ const (
 	wal  = "github.com/hashicorp/raft-wal"
 )
 
-// These are fragments of the messages with which e2e/chaos and e2e report violations.
+// These are fragments of the messages with which e2e/chaos and the suites report violations.
 const (
 	lost    = "acknowledged writes are in the stream"
 	twice   = "unknown ones at most once"
