@@ -2,6 +2,8 @@ package api
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -295,7 +297,9 @@ func TestConnsAreShared(t *testing.T) {
 				t.Fatal(err)
 			}
 			if res.StatusCode != 200 {
-				c.conn.Close()
+				// The rejected connection counts against the limit until the node has closed it.
+				_ = c.conn.(*net.TCPConn).CloseWrite() // This fails if the node has been faster.
+				_, _ = io.Copy(io.Discard, c.r)
 				return n
 			}
 		}
@@ -313,9 +317,7 @@ func TestConnsAreShared(t *testing.T) {
 			t.Errorf("%s: %d streams, want %d", step.name, got, step.want)
 		}
 	}
-	// A client with the API key must be able to open at least two streams. The exact number depends on timing.
-	// The node may not yet have closed the connection of Bob's last, rejected request. In that case, the first
-	// new stream displaces one of Bob's open streams.
+	// The API key gets the connection that is left, and at least one of Bob's.
 	if got := open("Bearer " + signingKey); got < 2 {
 		t.Errorf("the API key has opened %d streams", got)
 	}
