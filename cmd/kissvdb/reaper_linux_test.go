@@ -19,11 +19,20 @@ func TestKilledLockEndsItsProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer read.Close()
-	holder := process(t, nil, write, "lock", "l", "--port", port, "--", "sh", "-c", `(trap '' TERM; echo; sleep 40); true`)
+	const script = `trap : USR1; (trap '' TERM; trap 'echo; exec sleep 40' USR1; echo; sleep 40 & wait); true`
+	holder := process(t, nil, write, "lock", "l", "--port", port, "--", "sh", "-c", script)
 	write.Close()
-	if line, err := bufio.NewReader(read).ReadString('\n'); line != "\n" {
-		t.Fatal(line, err)
+	lines := bufio.NewReader(read)
+	awaitLine := func() {
+		t.Helper()
+		if line, err := lines.ReadString('\n'); line != "\n" {
+			t.Fatal(line, err)
+		}
 	}
+	awaitLine()
+	// The program can print before the reaper knows it. Signals are forwarded only after that.
+	send(t, holder, syscall.SIGUSR1)
+	awaitLine()
 	send(t, holder, syscall.SIGKILL)
 	_ = holder.Wait() // the error only reports that the process was killed
 	if err := read.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
