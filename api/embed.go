@@ -24,6 +24,7 @@ type embedBody struct {
 	Model          wire.Text         `json:"model"`
 	Fields         wire.Strings      `json:"fields"`
 	FilterFields   wire.Strings      `json:"filter_fields"`
+	TitleField     wire.OptionalText `json:"title_field"`
 	Dimensions     wire.OptionalUint `json:"dimensions"`
 	PassageBytes   wire.OptionalUint `json:"passage_bytes"`
 	MaxPassages    wire.OptionalUint `json:"max_passages"`
@@ -46,6 +47,7 @@ func (h *embedHandlers) set(w *response, r *request) error {
 	}
 	offset, err := h.service.Set(r.deadline(), r.collection, embedding.Setting{
 		Model: string(body.Model), Fields: body.Fields, FilterFields: body.FilterFields,
+		TitleField:    string(body.TitleField),
 		Dimensions:    intOr(body.Dimensions, 0),
 		PassageBytes:  intOr(body.PassageBytes, embedding.DefaultPassageBytes),
 		MaxPassages:   intOr(body.MaxPassages, embedding.DefaultMaxPassages),
@@ -126,6 +128,7 @@ func (h *embedHandlers) drop(w *response, r *request) error {
 type askBody struct {
 	filterMembers
 	Text        wire.Text         `json:"text"`
+	Language    wire.OptionalText `json:"language"`
 	Limit       wire.OptionalUint `json:"limit"`
 	PerDocument wire.OptionalUint `json:"per_document"`
 	Fields      fieldsMember      `json:"fields"`
@@ -137,12 +140,13 @@ type askResult struct {
 }
 
 type passageHit struct {
-	ID       string      `json:"id"`
-	Field    string      `json:"field"`
-	Passage  string      `json:"passage"`
-	Score    score       `json:"score"`
-	Doc      *projection `json:"doc,omitzero"`
-	Revision uint64      `json:"revision"`
+	ID         string      `json:"id"`
+	Field      string      `json:"field"`
+	Passage    string      `json:"passage"`
+	Score      score       `json:"score"`
+	Similarity *score      `json:"similarity,omitzero"`
+	Doc        *projection `json:"doc,omitzero"`
+	Revision   uint64      `json:"revision"`
 }
 
 func (h *embedHandlers) ask(w *response, r *request) (err error) {
@@ -155,7 +159,8 @@ func (h *embedHandlers) ask(w *response, r *request) (err error) {
 		return err
 	}
 	q := &embedding.Question{
-		Text: string(body.Text), Limit: intOr(body.Limit, defaultAskLimit), PerDocument: intOr(body.PerDocument, 1),
+		Text: string(body.Text), Language: string(body.Language),
+		Limit: intOr(body.Limit, defaultAskLimit), PerDocument: intOr(body.PerDocument, 1),
 	}
 	if q.Filter, err = where.parse("filter", h.limits, r.newQuota()); err != nil {
 		return err
@@ -167,7 +172,12 @@ func (h *embedHandlers) ask(w *response, r *request) (err error) {
 	result := &askResult{Hits: make([]passageHit, len(answer.Hits)), Semantic: answer.Semantic}
 	for i, hit := range answer.Hits {
 		found := newFoundDoc(hit.Document, body.Fields.fields)
-		result.Hits[i] = passageHit{found.ID, hit.Field, hit.Passage, score(hit.Score), nil, found.Revision}
+		result.Hits[i] = passageHit{
+			ID: found.ID, Field: hit.Field, Passage: hit.Passage, Score: score(float32(hit.Score)), Revision: found.Revision,
+		}
+		if answer.Semantic {
+			result.Hits[i].Similarity = new(score(hit.Similarity))
+		}
 		if body.Fields.fields != nil {
 			result.Hits[i].Doc = &found.Doc
 		}

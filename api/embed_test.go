@@ -52,11 +52,11 @@ func TestEmbedAndAsk(t *testing.T) {
 	f.admin("GET", embedPath, "").want(t, 200, status)
 	f.admin("PUT", embedPath, embedSetting).want(t, 200, status)
 	f.admin("POST", askPath, `{"text":"rinse filter","limit":1,"fields":["title"]}`).want(t, 200,
-		`{"hits":[{"id":"pumps","field":"body","passage":"Rinse the filter.","score":0.032786883,`+
+		`{"hits":[{"id":"pumps","field":"body","passage":"Rinse the filter.","score":1.6753939,"similarity":0.87579846,`+
 			`"doc":{"title":"Pumps"},"revision":1}],"semantic":true}`)
 	f.admin("POST", askPath, `{"text":"the axle","filter":{"$id":"fans"}}`).want(t, 200,
-		`{"hits":[{"id":"fans","field":"body","passage":"Oil the axle.\n\nDust it.","score":0.032786883,`+
-			`"revision":1}],"semantic":true}`)
+		`{"hits":[{"id":"fans","field":"body","passage":"Oil the axle.\n\nDust it.","score":1.3904613,`+
+			`"similarity":0.5928368,"revision":1}],"semantic":true}`)
 	f.admin("POST", askPath, `{"text":"axle","filter":{"tenant":"c"}}`).want(t, 200, `{"hits":[],"semantic":true}`)
 	f.admin("PUT", askPath, `{}`).contains(t, `"revision":1`)
 	f.admin("GET", "/v1/metrics", "").contains(t, `kissvdb_embed_passages{collection="articles"} 4`)
@@ -72,6 +72,17 @@ func TestEmbedAndAsk(t *testing.T) {
 		if a := f.admin("GET", list, ""); strings.Contains(a.body, access.ReservedPrefix) {
 			t.Errorf("%s still has %s", list, a.body)
 		}
+	}
+}
+
+// TestAskByWordsAlone also checks that the language selects a stemmer.
+func TestAskByWordsAlone(t *testing.T) {
+	f := newEmbedFixture(t)
+	f.provider.Fail(embeddingtest.Faults{Status: 500})
+	f.admin("POST", askPath, `{"text":"rinsing"}`).want(t, 200, `{"hits":[],"semantic":false}`)
+	a := f.admin("POST", askPath, `{"text":"rinsing","language":"english"}`)
+	if !strings.Contains(a.body, "Rinse the filter.") || strings.Contains(a.body, "similarity") {
+		t.Error(a.body)
 	}
 }
 
@@ -122,6 +133,8 @@ func TestEmbedRefusals(t *testing.T) {
 		{"PUT", embedPath, `{"model":"m","fields":["a"],"dimensions":5000}`, 400, "MAX_VECTOR_DIM"},
 		{"PUT", "/v1/embed/" + reservedName, embedSetting, 400, "reserved"},
 		{"DELETE", embedPath + "?id=pumps", "", 400, "id"},
+		{"PUT", embedPath, `{"model":"m","fields":["a"],"title_field":"$id"}`, 400, "title_field"},
+		{"POST", askPath, `{"text":"a","language":"klingon"}`, 400, "english"},
 		{"POST", askPath, `{}`, 422, "text is missing"},
 		{"POST", askPath, `{"text":" "}`, 400, "text is empty"},
 		{"POST", askPath, `{"text":"` + strings.Repeat("a", 4097) + `"}`, 400, "4096"},

@@ -4564,6 +4564,7 @@ components:
       required: [text]
       properties:
         text: {type: string, minLength: 1, description: The question of at most 4 KiB. It is sent to the provider. It has no operators.}
+        language: {$ref: '#/components/schemas/Language'}
         filter: {type: object, nullable: true, description: Only documents that match. It may use `$id` and the setting's `filter_fields`.}
         filters: {type: object, description: The same as filter., nullable: true}
         limit: {type: integer, minimum: 1, maximum: 100, default: 5, nullable: true}
@@ -4582,7 +4583,8 @@ components:
               id: {type: string, description: The id of the document.}
               field: {type: string, description: The path of the field that has the passage.}
               passage: {type: string}
-              score: {type: number, format: double, description: The reciprocal rank fusion of both rankings. It compares only the hits of one answer.}
+              score: {type: number, format: double, description: The sum of the scaled scores for meaning and for words. It compares only the hits of one answer.}
+              similarity: {type: number, format: double, description: The cosine between the passage and the question. Absent if `semantic` is false.}
               doc: {type: object, description: Absent without `fields`.}
               revision: {type: integer, format: int64}
         semantic: {type: boolean, description: False if the passages were ranked by words alone.}
@@ -4603,6 +4605,7 @@ components:
           maxItems: 32
           items: {type: string}
           description: The paths that filters and rules may use. A document is set aside if they have more than 1 KiB as a JSON object.
+        title_field: {type: string, maxLength: 256, nullable: true, description: 'The path of a text whose first 200 bytes precede each passage, for the model and for the words.'}
         dimensions: {type: integer, minimum: 1, nullable: true, description: Asks a model that supports it for vectors of this dimension.}
         passage_bytes: {type: integer, minimum: 16, maximum: 65536, default: 1000, nullable: true, description: The maximum length of a passage.}
         max_passages: {type: integer, minimum: 1, maximum: 100000, default: 2000, nullable: true, description: A document with more passages is set aside.}

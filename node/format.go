@@ -138,6 +138,18 @@ func (f *formats) require(ctx context.Context, format uint64) error {
 		"a member does not support this operation yet: update %s first", strings.Join(names, ", "))
 }
 
+// UseFormat ensures that the log has at least the given record format, so that every present and future member
+// understands it. It fails if a member is too old.
+func (n *Node) UseFormat(ctx context.Context, format uint64) error {
+	if err := n.formats.require(ctx, format); err != nil || n.formats.used() >= format {
+		return err
+	}
+	if _, err := n.formats.replica.Propose(ctx, formatRecord(format)); err != nil {
+		return fault.From(err)
+	}
+	return nil
+}
+
 // choose returns the record format that determines how p is applied: the newest format that affects p and
 // that all members understand. It returns an error if a member cannot decode p. guarded is true if the write
 // carries the access rules of a token.

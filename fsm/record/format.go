@@ -303,3 +303,9 @@ const (
 	// temporary files sooner, and a node measures a request within the memory that it has free.
 	FormatSQLMemory = 15
 )
+
+// Format 15 also adds a member to the setting of an embedded collection.
+const (
+	// FormatTitles changes no record. From this format on, every member understands a setting with title_field.
+	FormatTitles = 15
+)

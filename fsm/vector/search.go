@@ -180,18 +180,23 @@ func (s *search) begin(r *Reader, q *Query) {
 
 // run executes the search and returns the rows of the hits, best first. The slice is valid until s is released.
 func (s *search) run(ctx context.Context) ([]scored, error) {
-	if s.query.Filter != nil || s.reader.where != nil {
-		s.bitmap = s.reader.matching(s.bitmap, s.query.Filter)
-		s.matches, s.count = s.bitmap, s.bitmap.Count()
-		if s.count == 0 {
-			return nil, ctx.Err()
-		}
-	}
-	k := int(min(uint64(s.query.K), uint64(s.count), s.reader.live))
-	if s.query.GroupBy != "" {
+	k := s.applyFilters()
+	switch {
+	case k == 0:
+		return nil, ctx.Err()
+	case s.query.GroupBy != "":
 		return s.grouped(ctx, k)
 	}
 	return s.best(ctx, k)
+}
+
+// applyFilters finds the rows that the search may return, and returns how many of them it can return at most.
+func (s *search) applyFilters() (k int) {
+	if s.query.Filter != nil || s.reader.where != nil {
+		s.bitmap = s.reader.matching(s.bitmap, s.query.Filter)
+		s.matches, s.count = s.bitmap, s.bitmap.Count()
+	}
+	return int(min(uint64(s.query.K), uint64(s.count), s.reader.live))
 }
 
 // best returns the best k rows, or all if there are fewer, best first. They are valid

@@ -21,7 +21,7 @@
 //	approximate.go, exact.go, scan.go               the methods
 //	crowd.go                                        rows that are too similar for their codes
 //	pool.go, rank.go, score.go, group.go            candidates, final scores, groups
-//	fusion.go                                       hybrid search by vector and text
+//	fusion.go, candidates.go                        hybrid search by vector and text; its two rankings
 //	find.go                                         pages of points by filter, in the order of their ids
 //	maintainer.go, maintenance.go, workers.go       background work
 //	active.go                                       which collections background work visits

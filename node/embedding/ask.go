@@ -19,14 +19,17 @@ import (
 const (
 	maxQuestionBytes = 4 << 10
 	maxHits          = 100
-	// minCandidates is the number of passages that a question ranks at first. Fewer would not make a hybrid search
-	// cheaper.
-	minCandidates = 50
+	// firstDepth is the number of passages that a question takes from each ranking at first.
+	firstDepth = 100
 )
+
+// wordWeights names the parts of a passage's metadata in which the words of a question are searched.
+var wordWeights = map[string]float64{"title": 1, "text": 1}
 
 // Question asks for the passages that fit a text best.
 type Question struct {
 	Text        string
+	Language    string         // selects stems and stop words, as in search.Options
 	Filter      *filter.Filter // selects documents; nil selects all
 	Limit       int
 	PerDocument int // the maximum number of hits from one document
@@ -44,6 +47,7 @@ type Hit struct {
 	Document       *state.Item
 	Field, Passage string
 	Score          float64
+	Similarity     float64 // the cosine between the passage and the question; zero unless the answer is semantic
 }
 
 func (q *Question) validate() error {
@@ -74,7 +78,7 @@ func (s *Service) Ask(ctx context.Context, collection string, q *Question, r nod
 		}
 		began := time.Now()
 		waiting, cancel := context.WithTimeout(ctx, min(patience, timeLeft(ctx)*3/4))
-		in.setVector(s.questionVector(waiting, src.Active, q.Text))
+		in.query.Vector = s.questionVector(waiting, src.Active, q.Text)
 		cancel()
 		patience -= time.Since(began)
 		if answer, err := s.answer(ctx, in, r); answer != nil || err != nil {
@@ -101,12 +105,12 @@ func (s *Service) answer(ctx context.Context, in *inquiry, r node.Read) (answer 
 		if err != nil || !in.isActive() {
 			return err
 		}
-		if !in.semantic {
+		if !in.isSemantic() {
 			s.wordsOnly.Add(1)
 		}
 		hits, err := in.rank(ctx)
 		if err == nil {
-			answer = &Answer{Hits: hits, Semantic: in.semantic, Offset: in.offset}
+			answer = &Answer{Hits: hits, Semantic: in.isSemantic(), Offset: in.offset}
 		}
 		return err
 	}
@@ -117,10 +121,9 @@ func (s *Service) answer(ctx context.Context, in *inquiry, r node.Read) (answer 
 // inquiry is the search for a question in one index.
 type inquiry struct {
 	*Question
-	index    *index
-	rule     *filter.Filter // selects the documents that the asker may read
-	query    vector.Query
-	semantic bool
+	index *index
+	rule  *filter.Filter // selects the documents that the asker may read
+	query vector.Query   // without a vector if the provider has made none
 
 	// These fields hold the data at one offset.
 	offset uint64
@@ -141,11 +144,11 @@ func newInquiry(x *index, q *Question, rule *filter.Filter) (*inquiry, error) {
 	if err := cmp.Or(x.checkFilter("the filter", q.Filter), x.checkFilter("a rule of the token", rule)); err != nil {
 		return nil, err
 	}
-	words, err := search.Parse(q.Text, search.Options{Weights: map[string]float64{"text": 1}, Plain: true})
+	words, err := search.Parse(q.Text, search.Options{Language: q.Language, Weights: wordWeights, Plain: true})
 	if err != nil {
 		return nil, err
 	}
-	query := vector.Query{K: max(minCandidates, 2*q.Limit), Text: words, Filter: q.Filter.Renamed(metadataPath)}
+	query := vector.Query{K: firstDepth, Text: words, Filter: q.Filter.Renamed(metadataPath)}
 	return &inquiry{Question: q, index: x, rule: rule, query: query, candidates: map[string]*candidate{}}, nil
 }
 
@@ -172,13 +175,7 @@ func metadataPath(path string) string {
 	return "filter." + path
 }
 
-// setVector completes the query with the vector of the question. If that is nil, only the words count.
-func (in *inquiry) setVector(v []float32) {
-	in.query.Vector, in.semantic = v, v != nil
-	if !in.semantic {
-		in.query.Vector, in.query.TextWeight = in.index.probe, new(1.0)
-	}
-}
+func (in *inquiry) isSemantic() bool { return in.query.Vector != nil }
 
 func (in *inquiry) capture(v *fsm.View, now int64) {
 	in.offset, in.now, in.keys = v.Offset, now, v.State.Copy()
@@ -203,22 +200,19 @@ func (in *inquiry) rank(ctx context.Context) ([]Hit, error) {
 	rule := in.rule.Renamed(metadataPath)
 	points := in.points.Within(&filter.Scope{Filter: func(record.Model, string) *filter.Filter { return rule }})
 	for query := in.query; ; query.K *= 4 {
-		found, err := points.Search(ctx, &query)
+		found, err := points.Candidates(ctx, &query)
 		if err != nil {
 			return nil, err
 		}
-		if !in.semantic {
-			found = slices.DeleteFunc(found, func(h vector.Hit) bool { return h.Parts.Text == nil })
-		}
-		hits, err := in.pick(ctx, found)
-		if err != nil || len(hits) == in.Limit || len(found) < query.K {
+		hits, err := in.pick(ctx, combine(found, query.K))
+		if err != nil || len(hits) == in.Limit || max(len(found.Nearest), len(found.Relevant)) < query.K {
 			return hits, err
 		}
 	}
 }
 
 // pick returns the first of the found passages that are true, within the limits of the question.
-func (in *inquiry) pick(ctx context.Context, found []vector.Hit) (hits []Hit, err error) {
+func (in *inquiry) pick(ctx context.Context, found []scoredPassage) (hits []Hit, err error) {
 	taken := map[string]int{}
 	for _, h := range found {
 		if err := ctx.Err(); err != nil || len(hits) == in.Limit {
@@ -230,7 +224,7 @@ func (in *inquiry) pick(ctx context.Context, found []vector.Hit) (hits []Hit, er
 		}
 		if c := in.candidates[id]; c.passages[h.ID] && taken[id] < in.PerDocument {
 			taken[id]++
-			hits = append(hits, Hit{c.item, member(h.Meta, "field"), member(h.Meta, "text"), h.Score})
+			hits = append(hits, Hit{c.item, member(h.Meta, "field"), member(h.Meta, "text"), h.score, h.Similarity})
 		}
 	}
 	return hits, nil

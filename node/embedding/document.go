@@ -12,13 +12,33 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// maxFilterBytes limits the filter fields of a document, because each of its passages has a copy of them.
-const maxFilterBytes = 1 << 10
+// These limits apply to the parts of a document of which each of its passages has a copy.
+const (
+	maxFilterBytes = 1 << 10
+	maxTitleBytes  = 200
+)
 
 // passage is a part of a document's field.
 type passage struct {
-	id          string // the id of its point, which depends on the document's id, the field and the text
+	id          string // the id of its point; see passage.identify
 	field, text string
+	title       string // precedes the text for the model and for the words; may be empty
+}
+
+// identify returns the id of the passage in the given document.
+func (p *passage) identify(document string) string {
+	if p.title == "" {
+		return digest(document, p.field, p.text)
+	}
+	return digest(document, p.field, p.text, p.title)
+}
+
+// withTitle returns the text of p, preceded by its title.
+func (p *passage) withTitle() string {
+	if p.title == "" {
+		return p.text
+	}
+	return p.title + "\n\n" + p.text
 }
 
 // document is what an index should have for one version of a document.
@@ -43,11 +63,11 @@ func (x *index) parse(id string, item *state.Item) *document {
 		return d.setAside("the filter_fields have more than %d bytes", maxFilterBytes)
 	}
 	count := 0
-	for field, text := range x.Setting.passagesOf(item.Value()) {
+	for p := range x.Setting.passagesOf(item.Value()) {
 		if count++; count > x.Setting.MaxPassages {
 			return d.setAside("the document has more than %d passages (max_passages)", x.Setting.MaxPassages)
 		}
-		if p := (passage{digest(id, field, text), field, text}); !d.ids[p.id] {
+		if p.id = p.identify(id); !d.ids[p.id] {
 			d.ids[p.id] = true
 			d.passages = append(d.passages, p)
 		}
@@ -60,21 +80,55 @@ func (d *document) setAside(format string, limit int) *document {
 	return d
 }
 
-// passagesOf yields the field and the text of each passage of doc.
-func (s *Setting) passagesOf(doc string) iter.Seq2[string, string] {
-	return func(yield func(field, text string) bool) {
+// passagesOf yields the passages of doc, without their ids. If doc has no text but its title, the title takes the
+// place of the text.
+func (s *Setting) passagesOf(doc string) iter.Seq[passage] {
+	return func(yield func(passage) bool) {
+		title, hasText := s.titleOf(doc), false
 		for _, field := range s.Fields {
-			for text := range split(strings.Join(filter.StringsAt(doc, field), "\n\n"), s.PassageBytes) {
-				if !yield(field, text) {
+			whole := textAt(doc, field)
+			if field == s.TitleField && whole == title {
+				continue // The other passages have all of this field.
+			}
+			for text := range split(whole, s.PassageBytes) {
+				hasText = true
+				if !yield(passage{field: field, text: text, title: title}) {
 					return
 				}
+			}
+		}
+		if hasText || title == "" {
+			return
+		}
+		for text := range split(textAt(doc, s.TitleField), s.PassageBytes) {
+			if !yield(passage{field: s.TitleField, text: text}) {
+				return
 			}
 		}
 	}
 }
 
+// titleOf returns the title that precedes the passages of doc, which may be empty.
+func (s *Setting) titleOf(doc string) string {
+	if s.TitleField == "" {
+		return ""
+	}
+	title := textAt(doc, s.TitleField)
+	if len(title) <= maxTitleBytes {
+		return title
+	}
+	return strings.TrimSpace(title[:runeStart(title, maxTitleBytes)])
+}
+
+// textAt returns the text of a field of doc, without the white space around it.
+func textAt(doc, field string) string {
+	return strings.TrimSpace(strings.Join(filter.StringsAt(doc, field), "\n\n"))
+}
+
 // metadata returns the encoded metadata of one of the passages of d.
-func (d *document) metadata(p passage) []byte { return encode(&metadata{d.owner, p.field, p.text}) }
+func (d *document) metadata(p passage) []byte {
+	return encode(&metadata{d.owner, p.field, p.title, p.text})
+}
 
 // metadataPrefix returns the text with which the metadata of all passages of d begins.
 func (d *document) metadataPrefix() string { return strings.TrimSuffix(string(encode(&d.owner)), "}") }

@@ -132,7 +132,7 @@ func (e *embedder) insist(ctx context.Context, text string) ([]float32, *provide
 
 func (e *embedder) texts(passages ...passage) (texts []string) {
 	for _, p := range passages {
-		texts = append(texts, e.index.Setting.PassagePrefix+p.text)
+		texts = append(texts, e.index.Setting.PassagePrefix+p.withTitle())
 	}
 	return texts
 }

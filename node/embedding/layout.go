@@ -68,6 +68,7 @@ type index struct {
 type metadata struct {
 	owner
 	Field string `json:"field"`
+	Title string `json:"title,omitzero"`
 	Text  string `json:"text"`
 }
 

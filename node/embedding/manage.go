@@ -37,6 +37,11 @@ func (s *Service) Set(ctx context.Context, collection string, setting Setting) (
 	if err != nil {
 		return 0, err
 	}
+	if setting.TitleField != "" {
+		if err := s.node.UseFormat(ctx, record.FormatTitles); err != nil {
+			return 0, err
+		}
+	}
 	return s.update(ctx, collection, func(src *source, _ error) (*source, error) {
 		switch {
 		case src == nil:

@@ -11,7 +11,8 @@
 //	service.go                 the Service of a node
 //	setting.go, manage.go      a setting; storing, retrying and dropping it
 //	status.go                  the progress of an index, as any node can tell it
-//	ask.go, question.go        ranking and checking passages; the vector of a question
+//	ask.go, score.go           finding and checking the passages for a question; their scores
+//	question.go                the vector of a question
 //	layout.go                  the names and values of everything that is stored
 //	split.go, document.go      from a text to passages; the passages of a document
 //	difference.go              what an index lacks for a document, and what it has too much

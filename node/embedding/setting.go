@@ -31,6 +31,8 @@ type Setting struct {
 	Model        string   `json:"model"`
 	Fields       []string `json:"fields"`
 	FilterFields []string `json:"filter_fields,omitempty"`
+	// TitleField, unless it is empty, is the path of a text whose beginning precedes each passage.
+	TitleField string `json:"title_field,omitzero"`
 	// Dimensions is requested from the provider, unless it is zero.
 	Dimensions     int    `json:"dimensions,omitzero"`
 	PassageBytes   int    `json:"passage_bytes"`
@@ -44,12 +46,20 @@ func (s *Setting) validate() error {
 		checkRange("the length of model", len(s.Model), 1, maxNameBytes),
 		checkPaths("fields", s.Fields, 1),
 		checkPaths("filter_fields", s.FilterFields, 0),
+		s.checkTitleField(),
 		checkRange("dimensions", s.Dimensions, 0, record.MaxDim),
 		checkRange("passage_bytes", s.PassageBytes, minPassageBytes, maxPassageBytes),
 		checkRange("max_passages", s.MaxPassages, 1, maxMaxPassages),
 		checkRange("the length of passage_prefix", len(s.PassagePrefix), 0, maxPrefixBytes),
 		checkRange("the length of question_prefix", len(s.QuestionPrefix), 0, maxPrefixBytes),
 	)
+}
+
+func (s *Setting) checkTitleField() error {
+	if s.TitleField == "" {
+		return nil
+	}
+	return checkPaths("title_field", []string{s.TitleField}, 1)
 }
 
 func (s *Setting) equal(other *Setting) bool { return bytes.Equal(encode(s), encode(other)) }

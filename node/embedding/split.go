@@ -51,11 +51,16 @@ func passageEnd(text string, limit int) int {
 			return end
 		}
 	}
-	end := limit
-	for end > limit-utf8.UTFMax && !utf8.RuneStart(text[end]) {
-		end--
+	return runeStart(text, limit)
+}
+
+// runeStart returns the position of the character that contains the byte text[at]. at must be at least utf8.UTFMax.
+func runeStart(text string, at int) int {
+	start := at
+	for start > at-utf8.UTFMax && !utf8.RuneStart(text[start]) {
+		start--
 	}
-	return end
+	return start
 }
 
 // bestCut returns the position of the boundary with the highest rank between from and to, or zero if there is none.
