@@ -318,7 +318,7 @@ func (b *builder) info() []byte {
 	i.DiskNear = i.DiskNear || volume.Near()
 	i.DiskFree, _, i.DiskReserve = b.disk.Usage()
 	i.Memory, i.MemoryLimit = b.memory.Usage()
-	i.TableRoom = b.memory.ForTables()
+	i.TableRoom, i.DataRoom = b.memory.ForTables(), b.memory.ForData()
 	if n != nil {
 		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
 		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()

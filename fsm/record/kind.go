@@ -74,7 +74,7 @@ type kindInfo struct {
 // kinds holds the properties of every record kind. The only other list of all kinds is the dispatch in
 // package fsm.
 var kinds = [math.MaxUint8 + 1]kindInfo{
-	KindStatePut:    {name: "StatePut", format: formatOfPut, result: withRevision, inTx: true, frees: isReminder},
+	KindStatePut:    {name: "StatePut", format: formatOfPut, result: withRevision, inTx: true, frees: precedesFreeing},
 	KindStateDelete: {name: "StateDelete", format: since(0), result: headerOnly, inTx: true, frees: always},
 	KindStateCheck:  {name: "StateCheck", format: since(0), result: headerOnly, inTx: true, frees: always},
 	KindStateExpire: {name: "StateExpire", format: since(0), result: withCount, frees: always},

@@ -55,15 +55,29 @@ func DecodeStatePut(rec []byte) (StatePut, error) {
 	return p, r.Done("put")
 }
 
-// ReminderPrefix begins the keys in which the nodes remember a libSQL client's PRAGMA foreign_keys=OFF.
-const ReminderPrefix = "_kissvdb.libsql:"
+// These keys of the nodes' bookkeeping can be written even if space is low.
+const (
+	// ReminderPrefix begins the keys in which the nodes remember a libSQL client's PRAGMA foreign_keys=OFF. A client
+	// that sends the pragma whenever it connects needs that write before it can read or delete.
+	ReminderPrefix = "_kissvdb.libsql:"
+	// EmbedLeaseKey names the node that embeds documents, which also deletes the passages of deleted documents.
+	EmbedLeaseKey = "_kissvdb.embed.lease"
+	// EmbedSourcePrefix begins the keys with the settings of embedded collections. Replacing such a key ends or cancels
+	// a switch, which frees an index.
+	EmbedSourcePrefix = "_kissvdb.embed:"
+)
 
-// isReminder reports whether a StatePut writes a small value under ReminderPrefix. A client that sends the pragma
-// whenever it connects needs that write before it can read or delete.
-func isReminder(rec []byte) bool {
+// precedesFreeing reports whether a StatePut is bookkeeping without which no space could be freed.
+func precedesFreeing(rec []byte) bool {
 	const maxBytes = 64 << 10
-	p, err := DecodeStatePut(rec)
-	return err == nil && len(rec) <= maxBytes && bytes.HasPrefix(p.Key, []byte(ReminderPrefix))
+	switch p, err := DecodeStatePut(rec); {
+	case err != nil:
+		return false
+	case bytes.HasPrefix(p.Key, []byte(EmbedSourcePrefix)):
+		return p.IfRevision.Value > 0
+	default:
+		return len(rec) <= maxBytes && (bytes.HasPrefix(p.Key, []byte(ReminderPrefix)) || string(p.Key) == EmbedLeaseKey)
+	}
 }
 
 func (p *StatePut) validate() error {

@@ -74,6 +74,8 @@ type Info struct {
 	MemoryParts map[string]int64 `json:"memory_parts,omitempty"`
 	// TableRoom is how many bytes of memory tombstones and idempotency keys may take. Zero means no limit.
 	TableRoom uint64 `json:"table_room,omitempty"`
+	// DataRoom is by how many bytes of memory the data can grow. Zero means no limit, or a version before 0.9.
+	DataRoom int64 `json:"data_room,omitempty"`
 
 	Checksums []fsm.Checksum   `json:"checksums,omitempty"`
 	Warnings  []Warning        `json:"warnings,omitempty"`

@@ -135,6 +135,17 @@ func (m *Memory) ForTables() uint64 {
 	return uint64(max(l.share(memoryWarning)-l.Data, l.share(memoryTables)))
 }
 
+// ForData returns by how many bytes the data can grow before there is a Shortage, and at least 1. Tombstones and
+// idempotency keys make way for it. Zero means no limit.
+func (m *Memory) ForData() int64 {
+	l := m.level.Load()
+	if l.room == 0 {
+		return 0
+	}
+	yielding := max(l.Tables-l.share(memoryTables), 0)
+	return max(l.share(memoryFull)-l.used()+yielding, 1)
+}
+
 // Shortage describes a lack of memory for more data, as a phrase to append to this node's id. It returns "" if
 // there is room.
 func (m *Memory) Shortage() string {
