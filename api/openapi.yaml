@@ -4629,7 +4629,8 @@ components:
                 properties:
                   id: {type: string}
                   error: {type: string}
-            error: {type: string, description: 'Why the queue does not advance, why something was set aside, or that no document has the fields. Absent if all is well.'}
+            error: {type: string, description: 'Why the queue does not advance, why a switch is held, why the last question had no vector, why something was set aside, or that no document has the fields. Absent if all is well.'}
+            held: {type: boolean, description: 'True in `next` if the setting has all changes, but does not replace the active setting, because it would lose most of the answers.'}
     EmbedStatus:
       allOf:
         - $ref: '#/components/schemas/EmbedProgress'

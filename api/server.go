@@ -79,6 +79,8 @@ type Config struct {
 	// EmbedURL is the base of the API that makes embeddings, and EmbedAPIKey is its key. An empty URL disables
 	// embedding. EmbedDial, if not nil, opens the connections to that API.
 	EmbedURL, EmbedAPIKey string
+	// EmbedDisabled, if not empty, explains why EmbedURL is empty although the operator has provided a URL.
+	EmbedDisabled string
 	EmbedDial             func(ctx context.Context, network, address string) (net.Conn, error)
 
 	MaxBodyBytes     int // the maximum size of a request body
@@ -165,7 +167,8 @@ func New(cfg Config, n *node.Node) *Server {
 	}
 	h := newHandlers(draining, &cfg, n, m, &s.leaving)
 	s.embedding = embedding.Open(embedding.Config{
-		URL: cfg.EmbedURL, APIKey: cfg.EmbedAPIKey, Dial: cfg.EmbedDial, MaxDim: cfg.MaxVectorDim, Logger: cfg.Logger,
+		URL: cfg.EmbedURL, Disabled: cfg.EmbedDisabled, APIKey: cfg.EmbedAPIKey, Dial: cfg.EmbedDial,
+		MaxDim: cfg.MaxVectorDim, Logger: cfg.Logger,
 	}, n)
 	m.WatchEmbedding(s.embedding)
 	h.embed = &embedHandlers{service: s.embedding, limits: s.router.limits}

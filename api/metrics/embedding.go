@@ -32,6 +32,7 @@ func (c embeddingCollector) Collect(ch chan<- prometheus.Metric) {
 		"Number of requests that this node has sent to the provider of embeddings.")
 	out.counter("kissvdb_embed_request_failures_total", float64(stats.Failures),
 		"Number of requests to the provider of embeddings that have failed.")
+	out.counter("kissvdb_ask_questions_total", float64(stats.Questions), "Number of questions that this node has answered.")
 	out.counter("kissvdb_ask_words_only_total", float64(stats.WordsOnly),
 		"Number of questions that this node has answered by words alone, because the provider has failed.")
 

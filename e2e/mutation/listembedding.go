@@ -21,9 +21,9 @@ var embeddingMutations = []mutation{
 	{
 		name:   "embed-ready-early",
 		breaks: "a status is ready only if the changes are embedded",
-		file:   "node/embedding/queue.go",
-		old:    "min(position, oldest.done)",
-		new:    "max(position, oldest.done)",
+		file:   "node/embedding/builder.go",
+		old:    "min(b.position, b.queue.done())",
+		new:    "b.position",
 		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 1 --seeds 1 --faults kill,pause"}, says: "FAIL  once ready",
 	},
 }

@@ -105,6 +105,7 @@ func (s *Service) answer(ctx context.Context, in *inquiry, r node.Read) (answer 
 		if err != nil || !in.isActive() {
 			return err
 		}
+		s.questions.Add(1)
 		if !in.isSemantic() {
 			s.wordsOnly.Add(1)
 		}

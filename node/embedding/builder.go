@@ -31,27 +31,29 @@ var (
 	errGap     = errors.New("the event log lacks some changes")
 )
 
-// builder keeps one index in step with its documents, in three goroutines. follow handles every change as far as that
-// needs no provider, and queues the rest for drain. publish tells the other nodes how far they have come.
+// builder keeps one index in step with its documents, in several goroutines. follow handles every change as far as
+// that needs no provider, and queues the rest for drain, which runs once for each lane. publish tells the other nodes
+// how far they have come. The builder of the next index also runs watchMemory and completeSwitch.
 type builder struct {
 	*worker
-	index    *index
-	embedder embedder
-	queued   task.Signal
+	index     *index
+	queued    [lanes]task.Signal
+	allowance allowance
 	// reconciling is held from a comparison until its difference is written, and is handed over in order.
 	reconciling *semaphore.Weighted
 
 	mu       sync.Mutex
 	queue    *queue
-	position uint64 // the offset up to which follow has examined all changes; only follow writes it
-	changed  uint64 // the position at which follow has last seen a document change
-	problem  string // the reason why the queue does not advance
+	position uint64        // the offset up to which follow has examined all changes; only follow writes it
+	changed  uint64        // the position at which follow has last seen a document change
+	problems [lanes]string // the reason why a lane does not advance
+	hold     hold
 }
 
 func newBuilder(w *worker, x *index) *builder {
 	return &builder{
-		worker: w, index: x, queued: task.NewSignal(), reconciling: semaphore.NewWeighted(1), queue: newQueue(),
-		embedder: embedder{provider: w.provider, index: x, slots: w.slots, size: newBatchSize()},
+		worker: w, index: x, queued: [lanes]task.Signal{task.NewSignal(), task.NewSignal()},
+		reconciling: semaphore.NewWeighted(1), queue: newQueue(),
 	}
 }
 
@@ -64,18 +66,25 @@ func (b *builder) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.position, b.problem = last.Done, last.Error
+	b.position, b.problems[mainLane], b.hold = last.Done, last.Error, hold{last.Held, last.Done}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return b.follow(ctx) })
-	group.Go(func() error { return b.drain(ctx) })
 	group.Go(func() error { return b.publish(ctx) })
+	shared := new(pause)
+	for l := range lanes {
+		group.Go(func() error { return b.drain(ctx, newEmbedder(b.provider, b.index, l, b.slots[l], shared)) })
+	}
+	if b.index.isNext() {
+		group.Go(func() error { return b.watchMemory(ctx) })
+		group.Go(func() error { return b.completeSwitch(ctx) })
+	}
 	return group.Wait()
 }
 
 // readReport returns the last report on x. It fails with errDropped if x has no vector collection.
-func (b *builder) readReport(ctx context.Context, x *index) (last report, err error) {
-	cluster, exists := b.node.ClusterID(), false
-	err = b.look(ctx, func(v *fsm.View) { last, exists = x.lastReport(v, cluster), x.exists(v) })
+func (s *Service) readReport(ctx context.Context, x *index) (last report, err error) {
+	cluster, exists := s.node.ClusterID(), false
+	err = s.look(ctx, func(v *fsm.View) { last, exists = x.lastReport(v, cluster), x.exists(v) })
 	if err == nil && !exists {
 		err = errDropped
 	}
@@ -111,7 +120,7 @@ func (b *builder) followEvents(ctx context.Context) error {
 	changes := b.subscribe(b.index.documentPrefix(), b.position)
 	defer changes.Close()
 	for ctx.Err() == nil {
-		jobs, err := b.gather(ctx, changes)
+		jobs, err := b.index.gather(ctx, changes)
 		if err != nil {
 			return err
 		}
@@ -126,11 +135,11 @@ func (b *builder) followEvents(ctx context.Context) error {
 
 // gather returns the documents of the next events, or none after idleInterval. A document that keeps changing is
 // returned once for many events.
-func (b *builder) gather(ctx context.Context, changes *event.Subscription) ([]job, error) {
+func (x *index) gather(ctx context.Context, changes *event.Subscription) ([]job, error) {
 	ctx, cancel := context.WithTimeout(ctx, idleInterval)
 	defer cancel()
-	changed := newQueue()
-	for more := true; more; more = changes.HasMore() && changed.len() < lookups && ctx.Err() == nil {
+	var changed jobList
+	for more := true; more; more = changes.HasMore() && len(changed.jobs) < lookups && ctx.Err() == nil {
 		batch, err := changes.Next(ctx, 0)
 		if batch.Gap != nil || errors.Is(err, event.ErrCorrupt) {
 			return nil, errGap
@@ -138,11 +147,11 @@ func (b *builder) gather(ctx context.Context, changes *event.Subscription) ([]jo
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return nil, err
 		}
-		for j := range b.index.changesIn(batch) {
+		for j := range x.changesIn(batch) {
 			changed.add(j)
 		}
 	}
-	return changed.first(changed.len()), nil
+	return changed.jobs, nil
 }
 
 // reconcileAt reconciles documents without the provider, as they are at the given offset or later.
@@ -167,7 +176,7 @@ func (b *builder) advance(position uint64, changed bool) {
 	}
 }
 
-// reconcile writes the differences between the index and some documents. Afterwards, those of them that still differ
+// reconcile writes the differences between the index and some documents. Afterwards, the documents that still differ
 // are in the queue, even if the error is errPostponed.
 func (b *builder) reconcile(ctx context.Context, jobs []job, results *providerResults) (refused error) {
 	for len(jobs) > 0 {
@@ -187,56 +196,84 @@ func (b *builder) reconcileSome(ctx context.Context, jobs []job, results *provid
 		return 0, err
 	}
 	defer b.reconciling.Release(1)
+	b.workUntil(time.Now())
 	var (
 		removals, additions []node.Operation
-		complete            []bool
+		needs               []need
 		passages            int
 	)
-	for len(complete) < len(jobs) && passages < 4*record.MaxTx {
-		d, err := b.compare(ctx, b.index, jobs[len(complete)].id, results)
+	for len(needs) < len(jobs) && passages < 4*record.MaxTx {
+		d, err := b.compare(ctx, b.index, jobs[len(needs)].id, results)
 		if err != nil {
 			return 0, err
 		}
 		removals, additions = append(removals, d.removals...), append(additions, d.additions...)
-		complete = append(complete, len(d.missing) == 0)
+		needs = append(needs, d.need())
 		passages += len(d.doc.passages) + len(d.removals)
 	}
 	err := b.lease.write(b.index.source, removals...)
 	if err == nil {
 		err = b.lease.write(b.index.source, additions...)
 	}
+	for _, op := range additions {
+		b.allowance.bytes.Add(-int64(sizeOf(op, b.index.source)))
+	}
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, j := range jobs[:len(complete)] {
-		if complete[i] && err == nil {
+	for i, j := range jobs[:len(needs)] {
+		if needs[i].passages == 0 && err == nil {
 			b.queue.remove(j.id)
-		} else {
-			b.queue.add(j)
-			b.queued.Notify()
+			continue
+		}
+		b.queue.add(j, needs[i])
+		for _, signal := range b.queued {
+			signal.Notify()
 		}
 	}
-	return len(complete), err
+	return len(needs), err
 }
 
-// publish stores a report whenever the last one is outdated, and ends a switch when the index is ready for it.
+// progress is the state of a builder at one moment.
+type progress struct {
+	position, changed uint64
+	done              uint64 // the offset up to which all changes are embedded or set aside
+	queued, passages  int    // the documents that wait, and their missing passages
+	problem           string // the reason why some of them do not advance
+	hold              hold
+}
+
+func (b *builder) progress() progress {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := progress{
+		position: b.position, changed: b.changed, done: min(b.position, b.queue.done()),
+		queued: b.queue.len(), passages: b.queue.passages, hold: b.hold,
+	}
+	for l := range lanes {
+		if !b.queue.isEmpty(l) {
+			p.problem = cmp.Or(p.problem, b.problems[l])
+		}
+	}
+	return p
+}
+
+// publish stores a report whenever the last one is outdated.
 func (b *builder) publish(ctx context.Context) error {
 	for task.Sleep(ctx, reportInterval) {
 		last, err := b.readReport(ctx, b.index)
 		if err != nil {
 			return err
 		}
-		var operations []node.Operation
 		r, due := b.nextReport(last)
-		if due {
-			operations = append(operations, putKey(b.index.reportKey(), &r))
+		if due || r.Queued > 0 {
+			b.workUntil(time.Now())
 		}
-		if b.mayReplaceActive(ctx, r) {
-			switched := *b.index.source
-			switched.Active, switched.Next = b.index, nil
-			operations = append(operations, switched.put())
+		if !due {
+			continue
 		}
-		if err := b.lease.write(b.index.source, operations...); err != nil && !errors.Is(err, errPostponed) {
+		err = b.lease.write(b.index.source, putKey(b.index.reportKey(), &r))
+		if err != nil && !errors.Is(err, errPostponed) {
 			return err
 		}
 	}
@@ -245,22 +282,14 @@ func (b *builder) publish(ctx context.Context) error {
 
 // nextReport returns the current report, and whether it should replace last.
 func (b *builder) nextReport(last report) (r report, due bool) {
-	r = report{Round: b.index.source.Round, Cluster: b.node.ClusterID()}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	r.Done, r.Queued = b.queue.done(b.position), b.queue.len()
-	if r.Queued > 0 {
-		r.Error = b.problem
+	p := b.progress()
+	r = report{
+		Done: p.done, Queued: p.queued, Error: p.problem, Held: p.hold.reason,
+		Round: b.index.source.Round, Cluster: b.node.ClusterID(),
 	}
-	idle := r.Queued == 0 && last.Queued == 0 && last.Done >= b.changed
+	if r.Held != "" && p.changed > p.hold.offset {
+		r.Done = min(r.Done, p.hold.offset) // The later changes may end the hold.
+	}
+	idle := r.Queued == 0 && last.Queued == 0 && last.Done >= p.changed && r.Held == last.Held
 	return r, r != last && (!idle || r.Done >= last.Done+reportLag)
-}
-
-// mayReplaceActive reports whether b builds the next index, and r shows it to be about as complete as the active one.
-func (b *builder) mayReplaceActive(ctx context.Context, r report) bool {
-	if b.index != b.index.source.Next || r.Done == 0 || r.Error != "" {
-		return false
-	}
-	active, _ := b.readReport(ctx, b.index.source.Active) // Without a report, its queue counts as empty.
-	return r.Queued <= active.Queued+maxBatch
 }

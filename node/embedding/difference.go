@@ -2,8 +2,11 @@ package embedding
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -23,6 +26,15 @@ type difference struct {
 	removals  []node.Operation // deletes, which a cluster accepts even if it is full
 	additions []node.Operation
 	missing   []passage // the passages that still need the provider
+	isEdit    bool      // whether the index has passages of some version of the document
+}
+
+func (d *difference) need() need {
+	content := xxhash.New()
+	for _, p := range d.doc.passages {
+		_, _ = content.WriteString(p.id) // This cannot fail.
+	}
+	return need{len(d.missing), content.Sum64(), group{xxhash.Sum64(d.doc.Filter), d.isEdit}}
 }
 
 func (d *difference) isEmpty() bool { return len(d.removals)+len(d.additions)+len(d.missing) == 0 }
@@ -38,8 +50,16 @@ type holdings struct {
 type providerResults struct {
 	vectors  map[string][]float32
 	refusals map[string]string
+	suspects map[string]bool // the passages that have failed, but have had no trial
 	// parsed holds the documents from which the passages came, so that they need not be split again.
 	parsed map[string]*document
+}
+
+func newProviderResults() *providerResults {
+	return &providerResults{
+		vectors: map[string][]float32{}, refusals: map[string]string{}, suspects: map[string]bool{},
+		parsed: map[string]*document{},
+	}
 }
 
 // compare returns the difference between x and the document with the given id. The additions store those of the
@@ -57,7 +77,7 @@ func (s *Service) compare(ctx context.Context, x *index, id string, results *pro
 }
 
 func (x *index) differenceTo(doc *document, has *holdings, results *providerResults) *difference {
-	d := &difference{doc: doc}
+	d := &difference{doc: doc, isEdit: has.manifest != nil}
 	d.removeObsolete(x, has)
 	d.updateFilters(x, has)
 	refused := d.recordFailure(x, has, results)
@@ -206,6 +226,9 @@ func (s *Service) sweep(ctx context.Context, x *index, visit func(ids []string) 
 	}
 	return s.eachPage(ctx, x.failurePrefix(), visitDeleted)
 }
+
+// errEnough ends a visit of pages early.
+var errEnough = errors.New("no further page is needed")
 
 // eachPage calls visit with pages of the items whose keys have the given prefix. Each page is read at a later
 // offset. It stops at the first error.

@@ -3,6 +3,7 @@ package embedding
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -32,6 +33,9 @@ func (p *passage) identify(document string) string {
 	}
 	return digest(document, p.field, p.text, p.title)
 }
+
+// size returns about the length of what the provider gets for p.
+func (p *passage) size() int { return len(p.title) + len(p.text) }
 
 // withTitle returns the text of p, preceded by its title.
 func (p *passage) withTitle() string {
@@ -106,6 +110,11 @@ func (s *Setting) passagesOf(doc string) iter.Seq[passage] {
 			}
 		}
 	}
+}
+
+// hasText reports whether doc has text in one of the fields. Its title does not count.
+func (s *Setting) hasText(doc string) bool {
+	return slices.ContainsFunc(s.Fields, func(field string) bool { return textAt(doc, field) != "" })
 }
 
 // titleOf returns the title that precedes the passages of doc, which may be empty.

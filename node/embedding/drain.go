@@ -20,51 +20,70 @@ const (
 	handoverAfter = 30 * time.Second
 )
 
-// drain embeds the missing passages of the queued documents.
-func (b *builder) drain(ctx context.Context) error {
-	for busySince := time.Now(); b.embedder.rest(ctx); {
+// drain embeds the missing passages of the documents in the lane of e.
+func (b *builder) drain(ctx context.Context, e *embedder) (err error) {
+	var outage *providerError
+	for turn, busySince := 0, time.Now(); e.pause.wait(ctx) && b.awaitMemory(ctx, e.lane); turn++ {
 		b.mu.Lock()
-		jobs, position := b.queue.first(b.embedder.size.limit), b.position
+		jobs, position := b.queue.next(e.lane, e.size.limit, b.rotation(turn, outage)), b.position
 		b.mu.Unlock()
 		if len(jobs) == 0 {
 			select {
-			case <-b.queued:
+			case <-b.queued[e.lane]:
 			case <-ctx.Done():
 			}
 			busySince = time.Now()
 			continue
 		}
-		outage, err := b.takeTurns(ctx, jobs, position)
-		if err != nil {
+		if outage, err = b.takeTurns(ctx, e, jobs, position); err != nil {
 			return err
 		}
-		if outage != nil && time.Since(busySince) > handoverAfter && b.providerIsDown(ctx) {
+		if outage != nil && time.Since(busySince) > handoverAfter && e.providerIsDown(ctx) {
 			b.lease.end(outage)
 		}
 	}
 	return ctx.Err()
 }
 
-// providerIsDown reports whether the provider has worked for no request of this node within handoverAfter, and does
-// not work for the probe either. A single text or collection that the provider refuses thus causes no handover while
-// other work advances.
-func (b *builder) providerIsDown(ctx context.Context) bool {
-	if b.provider.workedWithin(handoverAfter) {
-		return false
+// rotation returns the orders from which a turn takes its documents. outage is the outcome of the previous turn.
+func (b *builder) rotation(turn int, outage *providerError) []order {
+	switch {
+	case outage != nil:
+		return []order{byTurn} // The other orders would repeat a document that only looks like an outage.
+	case b.index.isNext():
+		return []order{byAge} // No question uses this index yet, and the switch waits for the oldest changes.
 	}
-	_, err := b.embedder.request(ctx, probeText)
-	return !provesWorking(err) && ctx.Err() == nil
+	// An edit after a backlog is first by recency, and an edit during somebody else's import is first by backlog. Each
+	// order leads in its turn, because one long document can fill a turn.
+	all := []order{byRecency, byBacklog, byTurn}
+	lead := turn % len(all)
+	return slices.Concat(all[lead:], all[:lead])
 }
 
-// takeTurns embeds and stores about one batch of passages from the first of the given documents, and moves those that
-// are not finished to the end of the queue. All changes up to position must have been applied.
-func (b *builder) takeTurns(ctx context.Context, jobs []job, position uint64) (outage *providerError, err error) {
-	results := &providerResults{
-		vectors: map[string][]float32{}, refusals: map[string]string{}, parsed: map[string]*document{},
+// providerIsDown reports whether the provider has worked for no request of this node within handoverAfter, and does
+// not work for the probes either. A single text or collection that the provider refuses thus causes no handover while
+// other work advances.
+func (e *embedder) providerIsDown(ctx context.Context) bool {
+	if e.provider.workedWithin(handoverAfter) {
+		return false
 	}
+	for _, text := range []string{probeText, freshProbe()} {
+		if _, err := e.request(ctx, requestTimeout, text); !provesWorking(err) {
+			return ctx.Err() == nil
+		}
+	}
+	return false
+}
+
+// takeTurns embeds and stores about one batch of passages from the first of the given documents, and requeues those
+// that are not finished. All changes up to position must have been applied.
+func (b *builder) takeTurns(
+	ctx context.Context, e *embedder, jobs []job, position uint64,
+) (outage *providerError, err error) {
+	results := newProviderResults()
 	var wanted []passage
 	var missing [][]passage // for each document that has its turn
-	for len(missing) < len(jobs) && len(wanted) < b.embedder.size.limit {
+	for len(missing) < len(jobs) && len(wanted) < e.size.limit {
 		d, err := b.compare(ctx, b.index, jobs[len(missing)].id, results)
 		if err != nil {
 			return nil, err
@@ -75,26 +94,32 @@ func (b *builder) takeTurns(ctx context.Context, jobs []job, position uint64) (o
 		results.parsed[d.doc.ID] = d.doc
 	}
 	jobs = jobs[:len(missing)]
-	outage = b.embedder.embed(ctx, b.reuse(ctx, wanted, results), results)
-	if err := cmp.Or(b.store(ctx, jobs, results), ctx.Err()); err != nil {
+	outage = e.embed(ctx, b.reuse(ctx, wanted, results), results)
+	if outage == nil && len(results.vectors) > 0 {
+		b.retractQuestionFailure(ctx)
+	}
+	if err := cmp.Or(b.store(ctx, e.lane, jobs, results), ctx.Err()); err != nil {
 		return nil, err
 	}
 	if outage != nil {
-		b.setProblem(outage.message)
+		b.setProblem(e.lane, outage.message)
 	} else {
-		b.setProblem("")
+		b.setProblem(e.lane, "")
 	}
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, j := range jobs {
+		suspect := slices.ContainsFunc(missing[i], func(p passage) bool { return results.suspects[p.id] })
 		switch {
+		case suspect:
+			b.queued[trialLane].Notify()
 		case !slices.ContainsFunc(missing[i], results.lacks):
 			j.done = position // If the document is still queued, it has changed again.
 		case outage == nil && results.lacks(missing[i][0]):
 			continue // The time was up before its turn, so it keeps its place.
 		}
-		b.queue.requeue(j)
+		b.queue.requeue(j, suspect)
 	}
 	return outage, nil
 }
@@ -124,28 +149,28 @@ func (b *builder) reuse(ctx context.Context, passages []passage, results *provid
 
 // store reconciles documents with the vectors in results. These have cost money, so it waits for a cluster that is
 // full.
-func (b *builder) store(ctx context.Context, jobs []job, results *providerResults) error {
+func (b *builder) store(ctx context.Context, l lane, jobs []job, results *providerResults) error {
 	for {
 		err := b.reconcile(ctx, jobs, results)
 		if !errors.Is(err, errPostponed) {
 			return err
 		}
-		b.setProblem(err.Error())
+		b.setProblem(l, err.Error())
 		if !task.Sleep(ctx, retryPause) {
 			return ctx.Err()
 		}
 	}
 }
 
-// setProblem notes why the queue does not advance, or with "" that it does. It logs when that begins and ends.
-func (b *builder) setProblem(problem string) {
+// setProblem notes why a lane does not advance, or with "" that it does. It logs when that begins and ends.
+func (b *builder) setProblem(l lane, problem string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch collection := b.index.source.Collection; {
-	case b.problem == "" && problem != "":
+	case b.problems[l] == "" && problem != "":
 		b.log.Warn("embedding has to wait", "collection", collection, "error", problem)
-	case b.problem != "" && problem == "":
+	case b.problems[l] != "" && problem == "":
 		b.log.Info("embedding continues", "collection", collection)
 	}
-	b.problem = problem
+	b.problems[l] = problem
 }

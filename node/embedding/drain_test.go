@@ -1,27 +1,53 @@
 package embedding
 
 import (
+	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/harness/simnet"
+	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 	"github.com/kissvdb/kissvdb/node/nodetest"
 )
 
-// newSimulatedFixture is like newFixture, but works inside a synctest bubble.
-func newSimulatedFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, ctx: t.Context(), fake: embeddingtest.New(dimensions)}
-	f.cfg = simulatedProvider(t, f.fake)
-	f.cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
-	host := new(simnet.Network).NewHost()
-	n := nodetest.Open(t, func(s *nodetest.Settings) { s.Dir, s.Listen, s.Dial = "", host.Listen, host.Dial })
-	f.Service = Open(f.cfg, n)
-	t.Cleanup(f.Close)
-	f.set(testSetting("m"))
-	return f
+// simulate runs test with a fixture inside a synctest bubble, where sleeping takes no time.
+func simulate(t *testing.T, test func(t *testing.T, f *fixture)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{t: t, ctx: t.Context(), fake: embeddingtest.New(dimensions)}
+		f.cfg = simulatedProvider(t, f.fake)
+		f.cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+		host := new(simnet.Network).NewHost()
+		n := nodetest.Open(t, func(s *nodetest.Settings) { s.Dir, s.Listen, s.Dial = "", host.Listen, host.Dial })
+		f.Service = Open(f.cfg, n)
+		t.Cleanup(func() { f.Close() })
+		defer f.fake.Fail(faults{})
+		f.set(testSetting("m"))
+		test(t, f)
+	})
+}
+
+// within waits in simulated time for a fact, and fails if that takes longer than limit.
+func (f *fixture) within(limit time.Duration, what string, fact func() bool) {
+	f.t.Helper()
+	for began := time.Now(); !fact(); time.Sleep(max(limit/100, 50*time.Millisecond)) {
+		if time.Since(began) > limit {
+			f.t.Fatalf("after %v, still waiting for %s; the status is %s", limit, what, encode(f.status(0)))
+		}
+	}
+}
+
+func (f *fixture) isReady() bool { return f.status(0).Ready }
+
+// isIndexed reports whether the active index has all passages of a document.
+func (f *fixture) isIndexed(id string) bool {
+	d, err := f.compare(f.ctx, f.active(), id, &providerResults{})
+	f.must(nil, err)
+	return d.isEmpty()
 }
 
 // leaseRevision returns the revision of the lease, or zero if no node holds it.
@@ -45,25 +71,121 @@ func TestHandover(t *testing.T) {
 		"broken gateway": {faults{Status: 502}, true},
 		"no answer":      {faults{Hang: true}, true},
 		"rate limit":     {faults{Status: 429}, false},
-		"blocked text":   {faults{Poison: "filter", Refusal: 403}, false},
+		"blocked text":   {faults{Poison: "filter", Refusal: 404}, false},
+		"cached probe":   {faults{Status: 502, CachedProbe: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := newSimulatedFixture(t)
+			simulate(t, func(t *testing.T, f *fixture) {
 				f.fake.Fail(c.faults)
-				defer f.fake.Fail(faults{})
 				time.Sleep(handoverAfter)
+				f.put("1", "a", "Rinse the filter")
+				time.Sleep(time.Second)
 				first := f.leaseRevision()
 
-				f.put("1", "a", "Rinse the filter")
 				time.Sleep(handoverAfter / 2)
-				if f.leaseRevision() != first {
+				if first == 0 || f.leaseRevision() != first {
 					t.Fatal("the node has given up the lease after a short outage")
 				}
-				time.Sleep(3 * batchTimeout)
+				time.Sleep(3 * requestTimeout)
 				if got := f.leaseRevision() != first; got != c.handsOver {
 					t.Errorf("the node has given up the lease: %t, want %t", got, c.handsOver)
 				}
+			})
+		})
+	}
+}
+
+// TestEditsOvertakeABacklog has a provider that embeds about 50 notes a second.
+func TestEditsOvertakeABacklog(t *testing.T) {
+	const notes = 1000
+	for name, c := range map[string]struct {
+		tenant, id string
+		reimport   bool // whether the backlog consists of edits too
+		at         int  // the number of notes that precede the edit
+	}{
+		"another tenant's edit after an import":          {"b", "own", false, notes},
+		"another tenant's new document during an import": {"b", "new", false, notes / 2},
+		"another tenant's edit during a mass edit":       {"b", "own", true, notes / 2},
+		"the importer's edit during the import":          {"a", "own", false, notes / 2},
+		"the importer's edit after a mass edit":          {"a", "own", true, notes},
+		"the importer's edit of a queued note":           {"a", "400", false, notes / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fixture) {
+				write := func(version string, from, to int) {
+					for i := from; i < to; i++ {
+						f.put(fmt.Sprint(i), "a", fmt.Sprint(version, " of note ", i))
+					}
+				}
+				f.put("own", c.tenant, "Rinse the filter")
+				if c.reimport {
+					write("Draft", 0, notes)
+				}
+				f.within(time.Minute, "the first build", f.isReady)
+				f.fake.Fail(faults{PerByte: time.Millisecond})
+				write("Final", 0, c.at)
+				time.Sleep(10 * time.Millisecond)
+				f.put(c.id, c.tenant, "Oil the axle")
+				write("Final", c.at, notes)
+				f.within(2*time.Second, "the edit", func() bool { return f.isIndexed(c.id) })
+				if queued := f.status(0).Queued; queued < notes/2 {
+					t.Errorf("only %d notes were waiting", queued)
+				}
+			})
+		})
+	}
+}
+
+func TestHangingTextDelaysOthersBriefly(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		f.Close()
+		f.fake.Fail(faults{Hang: true, HangOn: "poison"})
+		for i := range 50 {
+			f.put(fmt.Sprint(i), "a", fmt.Sprint("The note ", i))
+		}
+		f.put("0", "a", "This is poison")
+		f.restart()
+		f.within(3*minBatchTimeout, "the other notes", func() bool { return f.status(0).Passages == 49 })
+		f.put("edit", "a", "Rinse the filter")
+		f.within(time.Second, "an edit during the trial", func() bool { return f.isIndexed("edit") })
+		f.within(4*requestTimeout, "the end of the trial", func() bool { return f.status(0).Failed == 1 })
+	})
+}
+
+// TestBatchesFitTheProvider embeds 120 passages of about 1,000 bytes in each collection.
+func TestBatchesFitTheProvider(t *testing.T) {
+	for name, c := range map[string]struct {
+		faults      faults
+		collections int
+		limit       time.Duration // about a third more than the provider needs
+	}{
+		"slow":                  {faults{PerByte: 300 * time.Microsecond}, 1, 50 * time.Second},
+		"slow and shared":       {faults{PerByte: 200 * time.Microsecond}, 3, 100 * time.Second},
+		"distant":               {faults{Delay: 1500 * time.Millisecond}, 1, 14 * time.Second},
+		"just below batch time": {faults{Delay: 700 * time.Millisecond}, 1, 7 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fixture) {
+				collections := []string{"d", "e", "f"}[:c.collections]
+				for _, name := range collections {
+					f.must(f.Set(f.ctx, name, Setting{Model: "m", Fields: []string{"body"}, PassageBytes: 1000, MaxPassages: 1}))
+				}
+				f.fake.Fail(c.faults)
+				for i := range 120 {
+					for _, name := range collections {
+						doc := map[string]string{"body": fmt.Sprint(i, strings.Repeat(" pump", 195))}
+						f.must(f.node.State.Put(f.ctx, *putKey(fmt.Sprint("doc:", name, ":", i), doc), nil))
+					}
+				}
+				f.within(c.limit, "the passages", func() bool {
+					answer, err := f.Ask(f.ctx, "d", &Question{Text: "pump", Limit: 1, PerDocument: 1}, node.Read{})
+					if f.must(nil, err); !answer.Semantic {
+						t.Fatal("a question has lost its vector")
+					}
+					status, err := f.Status(f.ctx, "d", 0, node.Read{})
+					f.must(nil, err)
+					return status.Ready
+				})
 			})
 		})
 	}

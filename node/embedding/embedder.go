@@ -2,76 +2,55 @@ package embedding
 
 import (
 	"context"
+	"slices"
 	"time"
-
-	"golang.org/x/sync/semaphore"
-
-	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
-	// maxBatch is the number of passages in a request. With the probe, it makes the 32 inputs that Text Embeddings
-	// Inference accepts.
-	maxBatch = 31
-	// maxRequests is the number of requests for passages that may run at a time, for all indexes together.
-	maxRequests = 4
-
 	// turnTime is the time after which other documents get their turn. Counting passages is not enough, because a
 	// passage that is refused takes dozens of requests.
-	turnTime = time.Second
+	turnTime = 500 * time.Millisecond
 
-	batchTimeout = 30 * time.Second
-	// The pause after a failure doubles from firstPause to lastPause, unless the provider asks for more.
-	firstPause = 100 * time.Millisecond
-	lastPause  = 5 * time.Second
-
-	// A passage is set aside after so many rounds of embedder.try. Errors that also occur at random take more.
-	trialRounds       = 2
-	brokenTrialRounds = 4
+	// requestTimeout is the longest time that a request of an embedder may take.
+	requestTimeout = 30 * time.Second
 )
 
-// embedder gets the vectors for the passages of one index. It must not be used concurrently.
+// embedder gets the vectors for the passages of one index in one lane. It must not be used concurrently.
 type embedder struct {
 	provider *provider
 	index    *index
-	slots    *semaphore.Weighted
-	size     batchSize
+	lane     lane
+	slots    *slots
+	pause    *pause
 
-	pause     time.Duration // the last pause, or zero after a success
-	notBefore time.Time
+	size  batchSize
+	speed speed
+	// overdue holds the ids of the passages in the last batch that has timed out. They are sent one at a time, because
+	// halving the batch would wait for another timeout at each step.
+	overdue map[string]bool
 }
 
-// embed adds a vector or a refusal for each passage to results. It stops at an outage of the provider, and returns it.
-// Once it has added something, it also stops after turnTime.
+func newEmbedder(p *provider, x *index, l lane, s *slots, shared *pause) *embedder {
+	return &embedder{provider: p, index: x, lane: l, slots: s, pause: shared, size: newBatchSize(), speed: newSpeed()}
+}
+
+// embed adds a vector or a verdict for each passage to results. A passage that fails while the provider works becomes
+// a suspect in the main lane, and gets its trial in the trial lane. embed stops at an outage of the provider, and
+// returns it. Once it has added something, it also stops after turnTime.
 //
 // Every batch includes the probe, so no vector of another model is ever stored.
 func (e *embedder) embed(ctx context.Context, passages []passage, results *providerResults) *providerError {
 	for began := time.Now(); len(passages) > 0; {
-		batch := passages[:min(e.size.limit, len(passages))]
-		vectors, err := e.request(ctx, append(e.texts(batch...), probeText)...)
-		switch {
-		case err == nil:
-			for i, p := range batch {
-				results.vectors[p.id] = vectors[i]
-			}
-			e.size.succeeded(len(batch))
-		case !err.blamesTexts():
-			if e.pause > 0 { // Waiting has not helped, so a quota may be smaller than the batch.
-				e.size.failed(len(batch))
-			}
-			return e.backOff(err)
-		case len(batch) > 1:
-			if _, err := e.insist(ctx, probeText); err != nil {
-				return e.backOff(err)
-			}
-			e.size.failed(len(batch))
-			continue
-		default:
-			if err := e.try(ctx, batch[0], err, results); err != nil {
-				return e.backOff(err)
-			}
+		batch := e.nextBatch(passages)
+		finished, outage := e.embedBatch(ctx, batch, results)
+		if outage != nil {
+			return e.pause.extend(outage)
 		}
-		e.pause, passages = 0, passages[len(batch):]
+		if !finished {
+			continue
+		}
+		e.pause.reset()
+		passages = passages[len(batch):]
 		if time.Since(began) > turnTime {
 			break
 		}
@@ -79,118 +58,112 @@ func (e *embedder) embed(ctx context.Context, passages []passage, results *provi
 	return nil
 }
 
-// try decides whether p is to blame for refusal, and adds the outcome to results. In round n, the probe has to succeed
-// n times, and then p has to fail n times. No provider that fails at random or at regular intervals is likely to
-// produce that pattern. The result is the error of an outage.
-func (e *embedder) try(
-	ctx context.Context, p passage, refusal *providerError, results *providerResults,
-) *providerError {
-	rounds := trialRounds
-	if refusal.cause == broken {
-		rounds = brokenTrialRounds
+// nextBatch returns the first passages, and at least one.
+func (e *embedder) nextBatch(passages []passage) []passage {
+	if e.overdue[passages[0].id] {
+		return passages[:1]
 	}
-	var vector []float32
-	for n := 1; n <= rounds && vector == nil; n++ {
-		for range n {
-			if _, err := e.insist(ctx, probeText); err != nil {
-				return err
-			}
-		}
-		for i := 0; i < n && vector == nil; i++ {
-			if vector, refusal = e.insist(ctx, e.texts(p)[0]); refusal != nil && !refusal.blamesTexts() {
-				return refusal
-			}
-		}
+	passages = passages[:min(e.size.limit, len(passages))]
+	bytes := 0
+	end := slices.IndexFunc(passages, func(p passage) bool {
+		bytes += p.size()
+		return bytes > e.speed.bytes || e.overdue[p.id]
+	})
+	if end < 0 {
+		return passages
 	}
-	if _, err := e.insist(ctx, probeText); err != nil {
-		return err
-	}
-	if vector != nil {
-		results.vectors[p.id] = vector
-		return nil
-	}
-	results.refusals[p.id] = refusal.message
-	e.size = newBatchSize() // The batches have failed because of p, not because of their size.
-	return nil
+	return passages[:max(end, 1)]
 }
 
-// insist embeds one text. It waits for a provider that is busy for a few times, because a trial may need more requests
-// than a quota allows in a row.
-func (e *embedder) insist(ctx context.Context, text string) ([]float32, *providerError) {
-	const attempts = 20
-	for attempt := 1; ; attempt++ {
-		vectors, err := e.request(ctx, text)
-		if err == nil {
-			return vectors[0], nil
-		}
-		if err.cause != throttled || attempt == attempts {
-			return nil, err
-		}
-		_ = e.backOff(err)
+// embedBatch reports whether it has added something for each passage to results. If it has not, and there is no outage,
+// the next batch is smaller.
+func (e *embedder) embedBatch(
+	ctx context.Context, batch []passage, results *providerResults,
+) (finished bool, outage *providerError) {
+	texts, bytes := make([]string, 0, len(batch)+1), 0
+	for _, p := range batch {
+		texts = append(texts, e.input(p))
+		bytes += p.size()
 	}
+	reply, failure := e.request(ctx, e.speed.timeout(), append(texts, probeText)...)
+	switch {
+	case failure == nil:
+		for i, p := range batch {
+			results.vectors[p.id] = reply.vectors[i]
+		}
+		e.size.succeeded(len(batch))
+		e.learnSpeed(ctx, bytes, reply.took)
+		return true, nil
+	case !failure.blamesTexts():
+		if e.pause.isRunning() { // Waiting has not helped, so a quota may be smaller than the batch.
+			e.size.failed(len(batch))
+		}
+		return false, failure
+	case len(batch) == 1 && e.lane == trialLane:
+		outage := e.try(ctx, batch[0], failure, results)
+		if results.refusals[batch[0].id] != "" {
+			e.size.excuse()
+		}
+		return true, outage
+	}
+	if outage := e.checkHealth(ctx); outage != nil {
+		return false, outage
+	}
+	switch {
+	case len(batch) == 1:
+		e.size.excuse()
+		results.suspects[batch[0].id] = true
+		return true, nil
+	case failure.cause == timedOut:
+		e.overdue = map[string]bool{}
+		for _, p := range batch {
+			e.overdue[p.id] = true
+		}
+	default:
+		e.size.failed(len(batch))
+	}
+	return false, nil
 }
 
-func (e *embedder) texts(passages ...passage) (texts []string) {
-	for _, p := range passages {
-		texts = append(texts, e.index.Setting.PassagePrefix+p.withTitle())
+func (e *embedder) learnSpeed(ctx context.Context, bytes int, took time.Duration) {
+	if e.speed.needsOverhead(bytes, took) {
+		took -= e.slots.overheadOf(ctx, e.index.Setting.Model, func() time.Duration {
+			probe, _ := e.send(ctx, e.speed.timeout(), freshProbe()) // A failure counts as no overhead.
+			return probe.took
+		})
 	}
-	return texts
+	e.speed.adjust(bytes, took)
+}
+
+// input returns the text that the provider gets for p.
+func (e *embedder) input(p passage) string { return e.index.Setting.PassagePrefix + p.withTitle() }
+
+// reply is the outcome of a successful request.
+type reply struct {
+	vectors [][]float32
+	took    time.Duration
 }
 
 // request sends one request, as soon as the pause has ended and a slot is free.
-func (e *embedder) request(ctx context.Context, texts ...string) ([][]float32, *providerError) {
-	if !e.rest(ctx) || e.slots.Acquire(ctx, 1) != nil {
-		return nil, failed(unreachable, "the work has stopped")
+func (e *embedder) request(ctx context.Context, timeout time.Duration, texts ...string) (reply, *providerError) {
+	if !e.pause.wait(ctx) || e.slots.running.Acquire(ctx, 1) != nil {
+		return reply{}, failed(unreachable, "the work has stopped")
 	}
-	defer e.slots.Release(1)
-	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
+	defer e.slots.running.Release(1)
+	return e.send(ctx, timeout, texts...)
+}
+
+// send sends one request at once.
+func (e *embedder) send(ctx context.Context, timeout time.Duration, texts ...string) (reply, *providerError) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	began := time.Now()
 	vectors, err := e.provider.embed(ctx, e.index, texts...)
 	if err != nil {
-		e.notBefore = time.Now().Add(err.retryAfter)
+		e.pause.atLeast(err.retryAfter)
+		return reply{}, err
 	}
-	return vectors, err
-}
-
-// backOff delays the next request because of err, which it returns.
-func (e *embedder) backOff(err *providerError) *providerError {
-	e.pause = min(max(2*e.pause, firstPause), lastPause)
-	e.notBefore = time.Now().Add(max(e.pause, err.retryAfter))
-	return err
-}
-
-// rest waits until the next request may be sent. It returns false if ctx ends first.
-func (e *embedder) rest(ctx context.Context) bool {
-	return task.Sleep(ctx, time.Until(e.notBefore)) && ctx.Err() == nil
-}
-
-// batchSize finds the number of passages that a provider accepts at a time. It halves after a failure and doubles
-// after successes. Each doubling that fails makes the next one wait twice as long.
-type batchSize struct {
-	limit     int
-	doubled   bool // whether limit is still untried
-	successes int
-	patience  int // the number of successes before limit doubles
-}
-
-func newBatchSize() batchSize { return batchSize{limit: maxBatch, patience: 1} }
-
-func (b *batchSize) succeeded(passages int) {
-	if passages < b.limit {
-		return
-	}
-	if b.doubled {
-		b.doubled, b.patience = false, 1
-	}
-	if b.successes++; b.successes >= b.patience && b.limit < maxBatch {
-		b.limit, b.doubled, b.successes = min(2*b.limit, maxBatch), true, 0
-	}
-}
-
-func (b *batchSize) failed(passages int) {
-	const maxPatience = 64
-	if b.doubled {
-		b.patience = min(2*b.patience, maxPatience)
-	}
-	b.limit, b.doubled, b.successes = max(passages/2, 1), false, 0
+	took := time.Since(began)
+	e.speed.answered(took)
+	return reply{vectors, took}, nil
 }

@@ -8,13 +8,12 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 	"unicode/utf8"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/kissvdb/kissvdb/e2e/harness/simnet"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -40,16 +39,14 @@ func simulatedProvider(t *testing.T, handler http.Handler) Config {
 	return Config{URL: "http://127.0.0.1/v1/", Dial: host.Dial, MaxDim: dimensions}
 }
 
-// simulatedEmbedder returns an embedder whose provider is handler. It works inside a synctest bubble.
+// simulatedEmbedder returns an embedder of the trial lane whose provider is handler. It works inside a synctest bubble.
 func simulatedEmbedder(t *testing.T, handler http.Handler) *embedder {
-	return &embedder{
-		provider: newProvider(simulatedProvider(t, handler)),
-		index: &index{
-			Setting: Setting{Model: "m", PassagePrefix: "passage: ", QuestionPrefix: "query: "},
-			probe:   embeddingtest.Vector("m", probeText, dimensions),
-		},
-		slots: semaphore.NewWeighted(1), size: newBatchSize(),
+	x := &index{
+		Setting: Setting{Model: "m", PassagePrefix: "passage: ", QuestionPrefix: "query: "},
+		probe:   embeddingtest.Vector("m", probeText, dimensions),
 	}
+	p := newProvider(t.Context(), simulatedProvider(t, handler))
+	return newEmbedder(p, x, trialLane, newSlots(), new(pause))
 }
 
 // embedFor tries for the given time to embed 100 passages, of which three are longer and poisoned. It checks the vectors.
@@ -62,7 +59,7 @@ func embedFor(t *testing.T, e *embedder, d time.Duration) (embedded int, refused
 		}
 		passages = append(passages, passage{id: text, text: text})
 	}
-	h := &providerResults{vectors: map[string][]float32{}, refusals: map[string]string{}}
+	h := newProviderResults()
 	for end := time.Now().Add(d); time.Now().Before(end) && len(passages) > 0; {
 		_ = e.embed(t.Context(), passages, h)
 		passages = slices.DeleteFunc(passages, func(p passage) bool { return !h.lacks(p) })
@@ -86,6 +83,8 @@ func TestEmbedderAgainstFaults(t *testing.T) {
 		{faults{}, 100, nil, 4},
 		{faults{Poison: "poison"}, 97, poisoned, 80},
 		{faults{MaxBytes: 60, Refusal: 413}, 97, poisoned, 80},
+		{faults{Poison: "poison", Refusal: 403}, 97, poisoned, 80},
+		{faults{Hang: true, HangOn: "poison"}, 97, poisoned, 130},
 		{faults{Poison: "poison", Refusal: 500}, 97, poisoned, 120},
 		{faults{Poison: "poison", Status: 429, Every: 3}, 97, poisoned, 120},
 		{faults{MaxInputs: 10}, 100, nil, 30},
@@ -95,10 +94,13 @@ func TestEmbedderAgainstFaults(t *testing.T) {
 		{faults{Status: 500, Every: 2}, 100, nil, 500},
 		{faults{Status: 400, Every: 3}, 100, nil, 500},
 		{faults{Status: 400}, 0, nil, 140},
+		{faults{Status: 400, CachedProbe: true}, 0, nil, 140},
+		{faults{Status: 403, CachedProbe: true}, 0, nil, 140},
+		{faults{Status: 500, CachedProbe: true}, 0, nil, 140},
 		{faults{Status: 401}, 0, nil, 70},
 		{faults{Status: 500}, 0, nil, 140},
 		{faults{Status: 429, Header: http.Header{"Retry-After": {"60"}}}, 0, nil, 6},
-		{faults{Hang: true}, 0, nil, 10},
+		{faults{Hang: true}, 0, nil, 18},
 		{faults{OtherModel: true}, 0, nil, 70},
 		{faults{ZeroVector: true}, 0, nil, 140},
 		{faults{Short: true}, 0, nil, 140},
@@ -159,7 +161,7 @@ func TestQuestionsCheckTheModel(t *testing.T) {
 			var asking sync.WaitGroup
 			for range 5 {
 				asking.Go(func() {
-					if got := s.embedQuestion(ctx, e.index, "why"); step.semantic != (got != nil) || got != nil && !slices.Equal(got, want) {
+					if got, _ := s.embedQuestion(ctx, e.index, "why"); step.semantic != (got != nil) || got != nil && !slices.Equal(got, want) {
 						t.Errorf("step %d: the vector is %v", i, got)
 					}
 				})
@@ -173,10 +175,83 @@ func TestQuestionsCheckTheModel(t *testing.T) {
 	})
 }
 
+func TestQuestionsWakeAnIdleProvider(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := embeddingtest.New(dimensions)
+		p.Fail(faults{Load: 7 * time.Second})
+		e := simulatedEmbedder(t, p)
+		s := &Service{provider: e.provider}
+		var semantic []bool
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), questionTimeout)
+			vector, _ := s.embedQuestion(ctx, e.index, "why")
+			cancel()
+			semantic = append(semantic, vector != nil)
+			time.Sleep(2 * time.Second)
+		}
+		if want := []bool{false, false, true}; !slices.Equal(semantic, want) {
+			t.Errorf("the questions have vectors: %v, want %v", semantic, want)
+		}
+	})
+}
+
+func TestLongPassagesAreEmbeddedInParts(t *testing.T) {
+	russian := "Zanzibar." + strings.Repeat(" Каждый узел хранит все данные.", 17)
+	for name, c := range map[string]struct {
+		passage passage
+		faults  faults
+		parts   int // zero if the passage is refused
+		advises bool
+	}{
+		"two parts":        {passage{text: russian}, faults{MaxBytes: 600}, 2, false},
+		"with a title":     {passage{text: russian, title: "Узлы"}, faults{MaxBytes: 300, Refusal: 413}, 4, false},
+		"eight parts":      {passage{text: russian}, faults{MaxBytes: 160, Refusal: 500}, 8, false},
+		"no spaces":        {passage{text: strings.Repeat("数据", 150)}, faults{MaxBytes: 300}, 4, false},
+		"too many parts":   {passage{text: russian}, faults{MaxBytes: 100}, 0, true},
+		"short passage":    {passage{text: russian[:198]}, faults{MaxBytes: 160}, 0, true},
+		"poison in a part": {passage{text: russian}, faults{Poison: "Zanzibar"}, 0, true},
+		"content filter":   {passage{text: russian}, faults{MaxBytes: 600, Refusal: 403}, 0, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := embeddingtest.New(dimensions)
+			p.Fail(c.faults)
+			e, results := simulatedEmbedder(t, p), newProviderResults()
+			if outage := e.embed(t.Context(), []passage{c.passage}, results); outage != nil {
+				t.Fatalf("%s: %v", name, outage)
+			}
+			vector, refusal := results.vectors[""], results.refusals[""]
+			if p.Passages() != c.parts || (vector != nil) != (c.parts > 0) || strings.Contains(refusal, "--passage-bytes") != c.advises {
+				t.Fatalf("%s: %d parts are embedded, and the refusal is %q", name, p.Passages(), refusal)
+			}
+			whole := embeddingtest.Vector("m", e.input(c.passage), dimensions)
+			if vector != nil && strings.Contains(c.passage.text, " ") && dot(vector, whole) < 0.9 {
+				t.Errorf("%s: the mean has a product of %f with the vector of the whole", name, dot(vector, whole))
+			}
+		})
+	}
+}
+
+// FuzzHalve checks that no character is lost or cut, and that no half is empty.
+func FuzzHalve(f *testing.F) {
+	for _, text := range []string{"a", "a" + strings.Repeat(" ", 40) + "b", strings.Repeat("数", 9), "one two three four five six"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if text = strings.TrimSpace(text); text == "" || !utf8.ValidString(text) {
+			return
+		}
+		halves := halve(text)
+		squeeze := func(text string) string { return strings.Join(strings.Fields(text), "") }
+		if squeeze(strings.Join(halves, "")) != squeeze(text) || slices.Contains(halves, "") || !utf8.ValidString(halves[0]) {
+			t.Errorf("the halves are %q", halves)
+		}
+	})
+}
+
 func TestAnotherDimensionIsAnotherModel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := simulatedEmbedder(t, embeddingtest.New(dimensions+1))
-		if _, err := e.request(t.Context(), "text"); !errors.Is(err, errOtherModel) {
+		if _, err := e.request(t.Context(), requestTimeout, "text"); !errors.Is(err, errOtherModel) {
 			t.Errorf("the error is %v", err)
 		}
 	})

@@ -25,6 +25,7 @@ import (
 //	_kissvdb.embed:HASH          a source
 //	_kissvdb.HASH.N              a vector collection with a point for each passage; see metadata
 //	_kissvdb.HASH.N:report       a report
+//	_kissvdb.HASH.N:questions    a questionFailure
 //	_kissvdb.HASH.N:doc:ID       a manifest
 //	_kissvdb.HASH.N:failed:ID    a failure
 //
@@ -33,8 +34,8 @@ import (
 const (
 	reservedPrefix = "_kissvdb."
 	controlPrefix  = reservedPrefix + "embed"
-	leaseKey       = controlPrefix + ".lease"
-	sourcePrefix   = controlPrefix + ":"
+	leaseKey       = record.EmbedLeaseKey
+	sourcePrefix   = record.EmbedSourcePrefix
 )
 
 // source is an embedded collection of documents. Each change of it stops the writes that were based on its previous
@@ -99,6 +100,7 @@ type report struct {
 	Done    uint64 `json:"done"`
 	Queued  int    `json:"queued"`
 	Error   string `json:"error,omitzero"`
+	Held    string `json:"held,omitzero"` // the reason why the next index does not become active at Done
 	Round   uint64 `json:"round,omitzero"`
 	Cluster string `json:"cluster"` // the cluster in which Done is an offset
 }
@@ -106,6 +108,7 @@ type report struct {
 func sourceKey(collection string) string { return sourcePrefix + nameHash(collection) }
 
 func (x *index) reportKey() string      { return x.name + ":report" }
+func (x *index) questionKey() string    { return x.name + ":questions" }
 func (x *index) manifestPrefix() string { return x.name + ":doc:" }
 func (x *index) failurePrefix() string  { return x.name + ":failed:" }
 func (x *index) documentPrefix() string { return record.DocumentKey(x.source.Collection, "") }
@@ -184,15 +187,12 @@ func (x *index) checksum() string {
 	return digest(strconv.FormatUint(x.Number, 10), string(encode(&x.Setting)), string(x.Probe))
 }
 
+func (x *index) isNext() bool { return x == x.source.Next }
+
 // exists reports whether v has the vector collection of x.
 func (x *index) exists(v *fsm.View) bool {
 	_, exists, _ := v.Vectors.Get(x.name, "", v.Time)
 	return exists
-}
-
-// hasDocuments reports whether the source of x has any document in v.
-func (x *index) hasDocuments(v *fsm.View) bool {
-	return len(v.State.List(x.documentPrefix(), "", 1, v.Time, state.AllKeys)) > 0
 }
 
 // lastReport returns the report on x in v, or the zero report if there is none that still holds.
@@ -200,6 +200,9 @@ func (x *index) lastReport(v *fsm.View, cluster string) report {
 	r, _ := decode[report](get(v, x.reportKey()))
 	if r.Cluster != cluster || r.Round != x.source.Round || r.Done > v.Offset || !x.exists(v) {
 		return report{}
+	}
+	if !x.isNext() {
+		r.Held = "" // The switch has ended before the next report.
 	}
 	return r
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -30,28 +31,19 @@ func (s *Service) Set(ctx context.Context, collection string, setting Setting) (
 	if err := setting.validate(); err != nil {
 		return 0, err
 	}
-	if err := s.checkVersions(ctx); err != nil {
-		return 0, err
-	}
-	x, err := s.newIndex(ctx, setting)
-	if err != nil {
-		return 0, err
-	}
-	if setting.TitleField != "" {
-		if err := s.node.UseFormat(ctx, record.FormatTitles); err != nil {
-			return 0, err
-		}
-	}
-	return s.update(ctx, collection, func(src *source, _ error) (*source, error) {
+	// Canceling a switch creates no index, and thus needs neither the provider nor all members.
+	create := sync.OnceValues(func() (*index, error) { return s.newIndex(ctx, setting) })
+	return s.update(ctx, collection, func(src *source, _ error) (_ *source, err error) {
 		switch {
 		case src == nil:
-			src = &source{Collection: collection, Active: x}
+			src = &source{Collection: collection}
+			src.Active, err = create()
 		case src.Active.Setting.equal(&setting):
 			src.Next = nil
 		case src.Next == nil || !src.Next.Setting.equal(&setting):
-			src.Next = x
+			src.Next, err = create()
 		}
-		return src, nil
+		return src, err
 	})
 }
 
@@ -68,14 +60,22 @@ func (s *Service) checkVersions(ctx context.Context) error {
 	return nil
 }
 
-// newIndex embeds the probe with a setting.
+// newIndex returns an index that the members and the provider can work with.
 func (s *Service) newIndex(ctx context.Context, setting Setting) (*index, error) {
+	if err := s.checkVersions(ctx); err != nil {
+		return nil, err
+	}
+	if setting.TitleField != "" {
+		if err := s.node.UseFormat(ctx, record.FormatTitles); err != nil {
+			return nil, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	x := &index{Number: rand.Uint64N(indexNumbers), Setting: setting}
-	vectors, err := s.provider.embed(ctx, x, probeText)
+	vectors, err := s.provider.wakeAndEmbed(ctx, x, probeText)
 	if err != nil {
-		if err.cause == misconfigured || err.cause == rejected {
+		if err.cause == misconfigured || err.cause == rejected || err.cause == forbidden {
 			return nil, invalid("%v (check the model, EMBED_API_KEY and EMBED_URL, which usually ends with /v1)", err)
 		}
 		return nil, fault.New(fault.Unavailable, "%v", err)

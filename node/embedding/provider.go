@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,7 +33,9 @@ const (
 	minProbeCosine = 0.99
 
 	connectTimeout = 5 * time.Second
-	maxRetryAfter  = 10 * time.Minute
+	// loadTimeout is how long a provider may take to load a model.
+	loadTimeout   = 2 * time.Minute
+	maxRetryAfter = 10 * time.Minute
 	// An answer may have answerOverhead bytes, and bytesPerValue for each value of its vectors.
 	answerOverhead = 1 << 20
 	bytesPerValue  = 64
@@ -49,7 +53,8 @@ const (
 	throttled                  // The provider is busy, or a quota is used up.
 
 	// These causes may be the fault of one text, or of the number of texts.
-	rejected // The provider calls the request invalid.
+	rejected  // The provider calls the request invalid.
+	forbidden // The key lacks a permission, or a content filter objects to a text.
 	timedOut
 	broken // The provider has failed or sent nonsense, as llama.cpp does for a long text.
 )
@@ -57,6 +62,7 @@ const (
 // providerError is the failure of a request to the provider.
 type providerError struct {
 	cause      cause
+	status     int // zero unless the provider has answered with a status other than 200
 	message    string
 	retryAfter time.Duration // zero if the provider has not said
 }
@@ -65,6 +71,9 @@ func (e *providerError) Error() string { return e.message }
 
 // blamesTexts reports whether a request with other texts might have succeeded.
 func (e *providerError) blamesTexts() bool { return e.cause >= rejected }
+
+// maySayTooLong reports whether some provider fails in this way if a text is too long.
+func (e *providerError) maySayTooLong() bool { return e.cause == rejected || e.cause == broken }
 
 // provesWorking reports whether the outcome of a request shows that the provider works. A provider that asks for
 // patience does work, and would ask the same of another node.
@@ -77,6 +86,12 @@ func failed(c cause, format string, args ...any) *providerError {
 var errOtherModel = failed(misconfigured, "the provider answers with another model than the one that has embedded "+
 	"the passages: restore that model, or run kissvdb embed drop and kissvdb embed set")
 
+// freshProbe returns a text that shows whether the provider works. Unlike probeText, a gateway cannot answer it from
+// its cache.
+func freshProbe() string {
+	return fmt.Sprintf("KissVDB checks the provider with the number %d.", rand.Uint32())
+}
+
 // provider is a client of an API like OpenAI's. It is safe for concurrent use.
 type provider struct {
 	base, key string
@@ -84,9 +99,15 @@ type provider struct {
 	transport          *http.Transport
 	requests, failures atomic.Uint64
 	lastWorked         atomic.Pointer[time.Time] // nil until a request has shown that the provider works
+
+	// running ends the requests that have outlived their callers. waking has the name of each model for which such a
+	// request may be running.
+	running context.Context
+	waking  sync.Map
 }
 
-func newProvider(cfg Config) *provider {
+// newProvider returns a provider that runs no request of its own after ctx has ended.
+func newProvider(ctx context.Context, cfg Config) *provider {
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: cfg.Dial, TLSHandshakeTimeout: connectTimeout,
 		MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
@@ -94,7 +115,7 @@ func newProvider(cfg Config) *provider {
 	if cfg.Dial == nil {
 		transport.DialContext = (&net.Dialer{Timeout: connectTimeout}).DialContext
 	}
-	return &provider{base: cfg.URL, key: cfg.APIKey, transport: transport}
+	return &provider{base: cfg.URL, key: cfg.APIKey, transport: transport, running: ctx}
 }
 
 // embed returns a vector for each text. Unless x is still without a probe, it fails with errOtherModel if a vector
@@ -115,6 +136,35 @@ func (p *provider) embed(ctx context.Context, x *index, texts ...string) ([][]fl
 		p.lastWorked.Store(new(time.Now()))
 	}
 	return vectors, err
+}
+
+// wakeAndEmbed is like embed, but one request for each model goes on after ctx has ended. Ollama stops loading a model
+// when the caller hangs up, so callers with little patience would never get an answer.
+func (p *provider) wakeAndEmbed(ctx context.Context, x *index, texts ...string) ([][]float32, *providerError) {
+	if p.running.Err() != nil {
+		return p.embed(ctx, x, texts...)
+	}
+	if _, taken := p.waking.LoadOrStore(x.Setting.Model, true); taken {
+		return p.embed(ctx, x, texts...)
+	}
+	var (
+		vectors [][]float32
+		err     *providerError
+		done    = make(chan struct{})
+	)
+	go func() {
+		defer close(done)
+		defer p.waking.Delete(x.Setting.Model)
+		loading, cancel := context.WithTimeout(p.running, loadTimeout)
+		defer cancel()
+		vectors, err = p.embed(loading, x, texts...)
+	}()
+	select {
+	case <-done:
+		return vectors, err
+	case <-ctx.Done():
+		return nil, transportError(ctx.Err())
+	}
 }
 
 // workedWithin reports whether a request that has ended at most d ago has shown that the provider works.
@@ -140,7 +190,7 @@ func (p *provider) exchange(ctx context.Context, x *index, texts []string) ([][]
 	}
 	if res.StatusCode != http.StatusOK {
 		refusal := failed(causeOf(res.StatusCode), "the provider answers with status %d: %s", res.StatusCode, p.quote(body))
-		refusal.retryAfter = retryAfter(res.Header, time.Now())
+		refusal.status, refusal.retryAfter = res.StatusCode, retryAfter(res.Header, time.Now())
 		return nil, refusal
 	}
 	vectors, err := decodeVectors(body, len(texts))
@@ -187,6 +237,8 @@ func causeOf(status int) cause {
 	switch status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		return rejected
+	case http.StatusForbidden:
+		return forbidden
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		return throttled
 	case http.StatusFailedDependency: // Text Embeddings Inference sends this if its model fails.

@@ -74,45 +74,59 @@ func (c *modelCheck) conclude(outcome *providerError) {
 	<-c.probing
 }
 
-// questionVector is like embedQuestion, but also returns nil while the worker reports another model. The worker probes
-// with each batch, so it may know that before this node's next check.
+// questionVector returns the vector of a question, or nil if the model of x has not made one before ctx ends. It also
+// returns nil while the worker reports another model. The worker probes with each batch, so it may know that before
+// this node's next check.
 func (s *Service) questionVector(ctx context.Context, x *index, text string) []float32 {
-	var last report
-	cluster := s.node.ClusterID()
-	err := s.look(ctx, func(v *fsm.View) { last = x.lastReport(v, cluster) })
+	var (
+		cluster = s.node.ClusterID()
+		last    report
+		stored  questionFailure
+	)
+	err := s.look(ctx, func(v *fsm.View) { last, stored = x.lastReport(v, cluster), x.lastQuestionFailure(v) })
 	if err != nil || last.Error == errOtherModel.message {
 		return nil
 	}
-	return s.embedQuestion(ctx, x, text)
+	vector, failure := s.embedQuestion(ctx, x, text)
+	// A rejected question and an asker who has left say nothing about the provider.
+	if failure == nil || failure.cause != rejected && last.Error == "" && !errors.Is(ctx.Err(), context.Canceled) {
+		s.noteQuestion(x, stored, failure)
+	}
+	return vector
 }
 
-// embedQuestion returns the vector of a question, or nil if the model of x has not made one before ctx ends.
+// embedQuestion returns the vector that the model of x makes of a question.
 //
 // The first question of each checkInterval takes the probe along. If that request fails, the probe follows the next
 // question that the provider answers.
-func (s *Service) embedQuestion(ctx context.Context, x *index, text string) []float32 {
+func (s *Service) embedQuestion(ctx context.Context, x *index, text string) ([]float32, *providerError) {
 	text = x.Setting.QuestionPrefix + text
 	check, isNew := s.checks.current(x.name)
 	if isNew {
-		vectors, err := s.provider.embed(ctx, x, text, probeText)
+		vectors, err := s.provider.wakeAndEmbed(ctx, x, text, probeText)
 		check.conclude(err)
 		if err == nil {
-			return vectors[0]
+			return vectors[0], nil
 		}
 		if err.cause != rejected { // Some providers reject two texts, but take one.
-			return nil
+			return nil, err
 		}
 	}
 	if check.other.Load() {
-		return nil
+		return nil, errOtherModel
 	}
-	vectors, err := s.provider.embed(ctx, x, text)
+	vectors, err := s.provider.wakeAndEmbed(ctx, x, text)
 	if err == nil && check.needsProbe(ctx) {
 		_, err = s.provider.embed(ctx, x, probeText)
 		check.conclude(err)
 	}
-	if err != nil || !check.same.Load() {
-		return nil
+	switch {
+	case err != nil:
+		return nil, err
+	case check.other.Load():
+		return nil, errOtherModel
+	case !check.same.Load():
+		return nil, transportError(context.DeadlineExceeded) // The probe of another question is still on its way.
 	}
-	return vectors[0]
+	return vectors[0], nil
 }

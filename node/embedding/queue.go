@@ -2,18 +2,11 @@ package embedding
 
 import (
 	"cmp"
-	"container/list"
+	"math"
+	"slices"
 
 	"github.com/tidwall/btree"
 )
-
-// queue holds the documents that wait for the provider, in the order of their turns. It exists only in memory,
-// because the next holder of the lease can find them again from report.Done. It must not be used concurrently.
-type queue struct {
-	byID  map[string]*list.Element
-	turns list.List // of *job
-	byAge *btree.BTreeG[*job]
-}
 
 // job names a document that may differ from the index, and therefore has to be reconciled with it.
 type job struct {
@@ -21,54 +14,210 @@ type job struct {
 	done uint64 // the offset up to which the changes of the document are dealt with
 }
 
+// jobList holds the first job of each document. The zero value is empty.
+type jobList struct {
+	jobs []job
+	ids  map[string]bool
+}
+
+func (l *jobList) add(j job) {
+	if l.ids[j.id] {
+		return
+	}
+	if l.ids == nil {
+		l.ids = map[string]bool{}
+	}
+	l.ids[j.id] = true
+	l.jobs = append(l.jobs, j)
+}
+
+// A lane is a part of the queue that has a goroutine of its own.
+type lane int
+
+const (
+	mainLane lane = iota
+	// trialLane has the documents with a passage for which the provider has failed. Finding out why can take minutes.
+	trialLane
+	lanes
+)
+
+// An order is a way to sort the documents of a lane.
+type order int
+
+const (
+	// byTurn begins with the document that has waited longest for a turn.
+	byTurn order = iota
+	// byAge begins with the document that has the oldest change.
+	byAge
+	// byRecency begins with the document that has changed last.
+	byRecency
+	// byBacklog begins with the document whose group had the smallest backlog when the document changed.
+	byBacklog
+	orders
+)
+
+// comparisons defines the orders. No two documents have the same turn.
+var comparisons = [orders]func(a, b *waiting) int{
+	byTurn:    func(_, _ *waiting) int { return 0 },
+	byAge:     func(a, b *waiting) int { return cmp.Compare(a.done, b.done) },
+	byRecency: func(a, b *waiting) int { return cmp.Compare(b.changed, a.changed) },
+	byBacklog: func(a, b *waiting) int { return cmp.Compare(a.backlog, b.backlog) },
+}
+
+// need describes what a document lacks.
+type need struct {
+	passages int    // the number of its passages that wait for the provider
+	content  uint64 // a hash of all its passages
+	group
+}
+
+// A group holds the documents that probably come from the same writer. The event log does not name writers, but a
+// tenant's documents share their filter fields, and an import rarely mixes new documents with edits.
+type group struct {
+	filter uint64 // a hash of the filter fields
+	isEdit bool
+}
+
+// waiting is a document in the queue.
+type waiting struct {
+	job
+	need
+	lane    lane
+	turn    uint64
+	changed uint64 // the offset before its last change
+	backlog int    // see byBacklog
+}
+
+// queue holds the documents that wait for the provider. It exists only in memory, because the next holder of the lease
+// can find them again from report.Done. It must not be used concurrently.
+type queue struct {
+	byID     map[string]*waiting
+	sorted   [lanes][orders]*btree.BTreeG[*waiting]
+	backlogs map[group]int // the number of waiting passages in each group
+	passages int           // the sum of backlogs
+	lastTurn uint64
+}
+
 func newQueue() *queue {
-	older := func(a, b *job) bool { return cmp.Or(cmp.Compare(a.done, b.done), cmp.Compare(a.id, b.id)) < 0 }
-	return &queue{byID: map[string]*list.Element{}, byAge: btree.NewBTreeG(older)}
+	q := &queue{byID: map[string]*waiting{}, backlogs: map[group]int{}}
+	for l := range lanes {
+		for o, compare := range comparisons {
+			less := func(a, b *waiting) bool { return cmp.Or(compare(a, b), cmp.Compare(a.turn, b.turn)) < 0 }
+			q.sorted[l][o] = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+		}
+	}
+	return q
 }
 
 func (q *queue) len() int { return len(q.byID) }
 
-// add appends j, unless its document is queued already.
-func (q *queue) add(j job) {
-	if q.byID[j.id] == nil {
-		q.byID[j.id] = q.turns.PushBack(&j)
-		q.byAge.Set(&j)
+func (q *queue) isEmpty(l lane) bool { return q.sorted[l][byTurn].Len() == 0 }
+
+// add notes the need of a document. A document that is queued already keeps its turn and its offset.
+func (q *queue) add(j job, n need) {
+	w := q.remove(j.id)
+	switch {
+	case w == nil:
+		w = &waiting{job: j, need: n, turn: q.nextTurn(), changed: j.done}
+		w.backlog = q.backlogOf(n)
+	case j.done > w.changed || n.content != w.content:
+		if n.content != w.content {
+			w.lane = mainLane
+		}
+		w.need, w.changed = n, max(j.done, w.changed)
+		w.isEdit = true
+		w.backlog = q.backlogOf(w.need)
+	default:
+		w.passages = n.passages
 	}
+	q.insert(w)
 }
 
-// remove takes a document out of the queue, and returns its job, or nil if it has none.
-func (q *queue) remove(id string) *job {
-	element := q.byID[id]
-	if element == nil {
+// backlogOf returns the rank in byBacklog of a document that has just changed. If the filter fields differ in every
+// document, each group has only one, and then edits still precede new documents.
+func (q *queue) backlogOf(n need) int {
+	rank := 2 * q.backlogs[n.group]
+	if !n.isEdit {
+		rank++
+	}
+	return rank
+}
+
+func (q *queue) nextTurn() uint64 {
+	q.lastTurn++
+	return q.lastTurn
+}
+
+func (q *queue) insert(w *waiting) {
+	q.byID[w.id] = w
+	for _, tree := range q.sorted[w.lane] {
+		tree.Set(w)
+	}
+	q.count(w.group, w.passages)
+}
+
+// remove takes a document out of the queue, and returns it, or nil if it is not queued.
+func (q *queue) remove(id string) *waiting {
+	w := q.byID[id]
+	if w == nil {
 		return nil
 	}
-	j := q.turns.Remove(element).(*job)
-	q.byAge.Delete(j)
-	if delete(q.byID, id); len(q.byID) == 0 {
-		q.byID = map[string]*list.Element{} // A map never shrinks.
+	for _, tree := range q.sorted[w.lane] {
+		tree.Delete(w)
 	}
-	return j
+	q.count(w.group, -w.passages)
+	delete(q.byID, id)
+	if len(q.byID) == 0 { // A map never shrinks.
+		q.byID, q.backlogs = map[string]*waiting{}, map[group]int{}
+	}
+	return w
 }
 
-// requeue moves a document to the end if it is queued, and raises its offset to that of j.
-func (q *queue) requeue(j job) {
-	if old := q.remove(j.id); old != nil {
-		q.add(job{j.id, max(j.done, old.done)})
+func (q *queue) count(g group, passages int) {
+	q.passages += passages
+	q.backlogs[g] += passages
+	if q.backlogs[g] == 0 {
+		delete(q.backlogs, g)
 	}
 }
 
-// first returns the jobs of the next n turns, or all if there are fewer.
-func (q *queue) first(n int) (jobs []job) {
-	for e := q.turns.Front(); e != nil && len(jobs) < n; e = e.Next() {
-		jobs = append(jobs, *e.Value.(*job))
+// requeue ends the turn of a document if it is queued, and raises its offset to j.done. If suspect is true, it also
+// moves the document to the trial lane.
+func (q *queue) requeue(j job, suspect bool) {
+	w := q.remove(j.id)
+	if w == nil {
+		return
+	}
+	w.done, w.turn = max(j.done, w.done), q.nextTurn()
+	if suspect {
+		w.lane = trialLane
+	}
+	q.insert(w)
+}
+
+// next returns up to n documents of a lane. It takes one from each of the given orders in rotation.
+func (q *queue) next(l lane, n int, rotation []order) (jobs []job) {
+	for place := range min(n, q.sorted[l][byTurn].Len()) {
+		for _, o := range rotation {
+			w, _ := q.sorted[l][o].GetAt(place)
+			if !slices.Contains(jobs, w.job) {
+				jobs = append(jobs, w.job)
+			}
+			if len(jobs) == n {
+				return jobs
+			}
+		}
 	}
 	return jobs
 }
 
-// done returns the offset up to which all changes are dealt with, given that those up to position were examined.
-func (q *queue) done(position uint64) uint64 {
-	if oldest, ok := q.byAge.Min(); ok {
-		return min(position, oldest.done)
+// done returns the offset up to which the changes of all queued documents are dealt with.
+func (q *queue) done() uint64 {
+	done := uint64(math.MaxUint64)
+	for l := range lanes {
+		if oldest, ok := q.sorted[l][byAge].Min(); ok {
+			done = min(done, oldest.done)
+		}
 	}
-	return position
+	return done
 }

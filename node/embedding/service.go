@@ -13,17 +13,25 @@
 //	status.go                  the progress of an index, as any node can tell it
 //	ask.go, score.go           finding and checking the passages for a question; their scores
 //	question.go                the vector of a question
+//	questionfailure.go         telling the status why questions get no vectors
 //	layout.go                  the names and values of everything that is stored
 //	split.go, document.go      from a text to passages; the passages of a document
 //	difference.go              what an index lacks for a document, and what it has too much
 //	worker.go, lease.go        the work of the node that holds the lease; the lease and the writes under it
+//	standby.go                 giving up the lease without work, and noticing when it is needed
 //	builder.go, drain.go       following the changes for one index; embedding its missing passages
-//	queue.go                   the documents that wait for the provider
-//	provider.go, embedder.go   the provider's protocol; batches, pauses and refused passages
+//	queue.go                   the documents that wait for the provider, and their order
+//	switch.go, hold.go         when the next index replaces the active index; when it must not
+//	memory.go                  the memory that the next index may take
+//	provider.go                the provider's protocol
+//	embedder.go, batchsize.go  embedding passages in batches; the size of a batch
+//	throttle.go                the number of requests at a time, and pauses after failures
+//	trial.go                   telling a refused passage from an outage, and embedding it in parts
 //	garbage.go                 deletes the indexes that no setting names
 package embedding
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -39,6 +47,8 @@ import (
 type Config struct {
 	// URL is the base of the provider's API. If it is empty, the Service is disabled.
 	URL string
+	// Disabled, if not empty, explains why URL is empty although the operator has provided one.
+	Disabled string
 	// APIKey is sent to the provider as the bearer, unless it is empty.
 	APIKey string
 	// Dial, if not nil, opens the connections to the provider.
@@ -53,26 +63,31 @@ type Config struct {
 type Service struct {
 	node     *node.Node
 	provider *provider
+	disabled string
 	maxDim   int
 	log      *slog.Logger
 
-	checks  modelChecks
-	orphans task.Signal // requests a search for garbage
-	loops   *task.Group
+	checks   modelChecks
+	outcomes questionOutcomes
+	orphans  task.Signal // requests a search for garbage
+	loops    *task.Group
 
-	working   atomic.Bool
-	wordsOnly atomic.Uint64
+	working              atomic.Bool
+	questions, wordsOnly atomic.Uint64
 }
 
 // Open returns the Service of n, and starts its background work, which writes through n. Only a Service with a provider
 // competes for the lease. Close the Service before n is closed.
 func Open(cfg Config, n *node.Node) *Service {
+	loops := task.NewGroup()
 	s := &Service{
-		node: n, provider: newProvider(cfg), maxDim: cfg.MaxDim, log: cfg.Logger,
-		orphans: task.NewSignal(), loops: task.NewGroup(),
+		node: n, provider: newProvider(loops, cfg), disabled: cmp.Or(cfg.Disabled, "set EMBED_URL"),
+		maxDim: cfg.MaxDim, log: cfg.Logger, orphans: task.NewSignal(), loops: loops,
+		outcomes: questionOutcomes{arrived: task.NewSignal(), byIndex: map[string]questionOutcome{}},
 	}
 	if s.CheckEnabled() == nil {
 		s.loops.Go(func() { s.compete(s.loops) })
+		s.loops.Go(func() { s.outcomes.arrived.Serve(s.loops, noticeInterval, s.storeQuestionOutcomes) })
 	}
 	s.loops.Go(func() { s.orphans.Serve(s.loops, retryPause, s.collectGarbage) })
 	return s
@@ -88,7 +103,7 @@ func (s *Service) Close() {
 // CheckEnabled returns an error if this node has no provider.
 func (s *Service) CheckEnabled() error {
 	if s.provider.base == "" {
-		return fault.New(fault.NotEnabled, "embedding is not enabled on this node: set EMBED_URL")
+		return fault.New(fault.NotEnabled, "embedding is not enabled on this node: %s", s.disabled)
 	}
 	return nil
 }
@@ -98,7 +113,8 @@ type Stats struct {
 	Working   bool   // whether this node holds the lease
 	Requests  uint64 // the number of requests to the provider
 	Failures  uint64 // the number of those requests that have failed
-	WordsOnly uint64 // the number of questions that were answered without a vector
+	Questions uint64 // the number of questions that were answered
+	WordsOnly uint64 // the number of those questions that had no vector
 }
 
 // Stats returns the current statistics.
@@ -106,7 +122,7 @@ func (s *Service) Stats() Stats {
 	return Stats{
 		Working:  s.working.Load(),
 		Requests: s.provider.requests.Load(), Failures: s.provider.failures.Load(),
-		WordsOnly: s.wordsOnly.Load(),
+		Questions: s.questions.Load(), WordsOnly: s.wordsOnly.Load(),
 	}
 }
 

@@ -240,6 +240,17 @@ func TestMisspelledFieldIsReported(t *testing.T) {
 	if s := f.ready(); !strings.Contains(s.Error, `["body"]`) {
 		t.Errorf("the status is %+v", s)
 	}
+
+	// The warning does not wait for the worker, and a title does not count as a text.
+	f.must(f.Drop(f.ctx, "c", nil))
+	titled := testSetting("m")
+	titled.TitleField = "Body"
+	f.set(titled)
+	for _, s := range []*Status{f.status(0), f.ready()} {
+		if !strings.Contains(s.Error, `["body"]`) {
+			t.Errorf("the status is %+v", s)
+		}
+	}
 }
 
 func TestDocumentsTakeTurns(t *testing.T) {
@@ -272,13 +283,28 @@ func TestRefusedPassagesTakeTurns(t *testing.T) {
 	}
 }
 
-// TestBlockedTextDoesNotStallOthers has a firewall refuse one text with a status that is never blamed on a passage.
+// TestBlockedTextDoesNotStallOthers has a gateway refuse one text with a status that is never blamed on a passage.
 func TestBlockedTextDoesNotStallOthers(t *testing.T) {
 	f := newFixture(t, nil)
-	f.fake.Fail(faults{Poison: "poison", Refusal: 403})
-	f.put("1", "a", "This is poison")
-	f.put("2", "a", "This is harmless")
-	f.await(func(s *Status) bool { return s.Passages == 1 && s.Queued == 1 && s.Failed == 0 })
+	f.fake.Fail(faults{Poison: "poison", Refusal: 404})
+	f.put("1", "a", "This is harmless")
+	f.put("2", "a", "This is poison")
+	f.put("3", "a", "This is harmless")
+	f.await(func(s *Status) bool { return s.Passages == 2 && s.Queued == 1 && s.Failed == 0 })
+}
+
+func TestStatusSaysWhyQuestionsHaveNoVector(t *testing.T) {
+	f := newFixture(t, nil)
+	f.put("1", "a", "Rinse the filter")
+	f.ready()
+	f.fake.Fail(faults{Key: "another"})
+	f.expect(f.ask("a", "filter", 1), "1: Rinse the filter")
+	f.await(func(s *Status) bool { return s.Ready && strings.Contains(s.Error, "401") })
+	f.fake.Fail(faults{})
+	f.put("2", "a", "Oil the axle")
+	if s := f.ready(); s.Error != "" {
+		t.Errorf("after a batch, the status is %+v", s)
+	}
 }
 
 func TestReadyBesideEndlessEdits(t *testing.T) {
@@ -317,16 +343,12 @@ func TestSwitch(t *testing.T) {
 }
 
 func TestFullMemory(t *testing.T) {
-	f := newFixture(t, func(s *nodetest.Settings) { s.Memory = func() (_, _ uint64) { return 0, 10 << 20 } })
+	f := newSmallFixture(t)
 	f.put("old", "a", "Oil the axle")
 	f.ready()
 	f.fake.Fail(faults{Hang: true})
 	f.put("new", "a", "Rinse the filter")
-	f.must(f.node.State.Put(f.ctx, nodetest.Put("large", strings.Repeat("1", 7<<20)), nil))
-	testenv.Until(t, func() bool {
-		_, err := f.node.State.Put(f.ctx, nodetest.Put("k", "1"), nil)
-		return fault.Is(err, fault.InsufficientStorage)
-	})
+	f.fillMemory()
 	f.fake.Fail(faults{})
 	f.delete("old")
 	f.await(func(s *Status) bool { return !s.Ready && s.Passages == 0 && strings.Contains(s.Error, "no room") })
@@ -353,17 +375,6 @@ func TestWritesAreFenced(t *testing.T) {
 	f.must(f.Retry(f.ctx, "c"))
 	if err := current.write(src, putKey("k", 3)); !fault.Is(err, fault.RevisionMismatch) {
 		t.Errorf("a write for a former source: %v", err)
-	}
-}
-
-func TestIdleWorkerOnlyRenewsItsLease(t *testing.T) {
-	f := newFixture(t, nil)
-	cursor := f.node.Events().Cursor(f.ready().Offset)
-	f.set(testSetting("m"))
-	batch, err := cursor.Next(f.ctx, 1)
-	f.must(nil, err)
-	if e := batch.Events[0]; e.Type != record.StateTouched || string(e.Key) != leaseKey {
-		t.Errorf("the next event is %s", e.SSE())
 	}
 }
 

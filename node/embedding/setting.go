@@ -62,6 +62,9 @@ func (s *Setting) checkTitleField() error {
 	return checkPaths("title_field", []string{s.TitleField}, 1)
 }
 
+// embeds reports whether field is one of the fields with texts.
+func (s *Setting) embeds(field string) bool { return slices.Contains(s.Fields, field) }
+
 func (s *Setting) equal(other *Setting) bool { return bytes.Equal(encode(s), encode(other)) }
 
 func checkRange(what string, value, low, high int) error {

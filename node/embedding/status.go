@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -39,8 +40,11 @@ type Progress struct {
 	Failed   int       `json:"failed"` // the number of passages and whole documents that are set aside
 	Failures []Failure `json:"failures,omitempty"`
 	Error    string    `json:"error,omitzero"`
+	// Held is true if this setting is the next, and has caught up, but would answer far worse than the active setting.
+	Held bool `json:"held,omitzero"`
 
-	done uint64 // the offset up to which all changes are embedded or set aside
+	done       uint64 // the offset up to which all changes are embedded or set aside
+	holdReason string // the reason for the hold at the offset done, or ""
 }
 
 // Failure says why a document, or a passage of it, is set aside.
@@ -94,6 +98,9 @@ func (s *Service) statusOf(ctx context.Context, src *source, target uint64) (*St
 		if status.Next, err = s.progressOf(ctx, src.Next); err != nil {
 			return nil, err
 		}
+		if next := status.Next; next.holdReason != "" {
+			next.Held, next.Error = next.done >= target, explainHold(next.holdReason, next.Error)
+		}
 	}
 	current := false
 	err = s.look(ctx, func(v *fsm.View) { status.Offset, current = v.Offset, src.isCurrent(v) })
@@ -105,14 +112,17 @@ func (s *Service) statusOf(ctx context.Context, src *source, target uint64) (*St
 
 func (s *Service) progressOf(ctx context.Context, x *index) (*Progress, error) {
 	p := &Progress{Setting: x.Setting}
-	hasDocuments := false
-	err := s.look(ctx, func(v *fsm.View) { hasDocuments = x.hasDocuments(v) })
-	if err := cmp.Or(err, s.measureQueue(ctx, x, p)); err != nil {
+	if err := s.measureQueue(ctx, x, p); err != nil {
 		return nil, err
 	}
 	if short := s.node.Reserves.Shortages(); p.Queued > 0 && (short["memory"] || short["disk"]) {
 		p.Error = "the memory or the disk has no room for more passages" // It has none for a report either.
 	}
+	questions, err := s.readQuestionFailure(ctx, x)
+	if err != nil {
+		return nil, err
+	}
+	p.Error = cmp.Or(p.Error, questions.Error)
 	// The passages are counted last, so that they include everything up to p.done.
 	if err := s.countFailures(ctx, x, p); err != nil {
 		return nil, err
@@ -121,12 +131,30 @@ func (s *Service) progressOf(ctx context.Context, x *index) (*Progress, error) {
 		if points, ok := v.Vectors.Reader(x.name, v.Offset, v.Time); ok {
 			p.Passages = points.Len()
 		}
-		hasDocuments = hasDocuments && x.hasDocuments(v)
 	})
-	if hasDocuments && p.Passages+p.Queued+p.Failed == 0 {
+	if err != nil || p.Passages > 0 && x.Setting.TitleField == "" {
+		return p, err
+	}
+	textless, err := s.isTextless(ctx, x)
+	if textless {
 		p.Error = fmt.Sprintf("no document has text in the fields %s", encode(x.Setting.Fields))
 	}
 	return p, err
+}
+
+// isTextless reports whether the source of x has documents, but none of them has text in the fields of x.
+func (s *Service) isTextless(ctx context.Context, x *index) (textless bool, err error) {
+	err = s.eachPage(ctx, x.documentPrefix(), func(items []*state.Item) error {
+		textless = !slices.ContainsFunc(items, func(item *state.Item) bool { return x.Setting.hasText(item.Value()) })
+		if !textless {
+			return errEnough
+		}
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		return false, nil
+	}
+	return textless, err
 }
 
 // measureQueue fills in what p says about the queue. A report on an empty queue says nothing about later changes, so
@@ -142,7 +170,7 @@ func (s *Service) measureQueue(ctx context.Context, x *index, p *Progress) error
 		last, offset = x.lastReport(v, cluster), v.Offset
 		documents = v.Docs.Reader(x.source.Collection, v.Offset, v.Time)
 	})
-	p.done, p.Queued, p.Error = last.Done, last.Queued, last.Error
+	p.done, p.Queued, p.Error, p.holdReason = last.Done, last.Queued, last.Error, last.Held
 	if err != nil || last.Queued > 0 {
 		return err
 	}
@@ -150,36 +178,40 @@ func (s *Service) measureQueue(ctx context.Context, x *index, p *Progress) error
 		p.Queued, err = documents.Count(ctx, nil)
 		return err
 	}
-	waiting, err := s.pendingChanges(ctx, x, last.Done, offset)
+	waiting, err := s.pendingChanges(ctx, x, last, offset)
 	if errors.Is(err, errGap) {
 		waiting, err = s.pendingDocuments(ctx, x, last.Done)
 	}
 	if err != nil {
 		return err
 	}
-	p.done, p.Queued = waiting.done(offset), waiting.len()
+	p.done, p.Queued = offset, len(waiting)
+	if len(waiting) > 0 {
+		p.done = min(offset, waiting[0].done)
+	}
 	return nil
 }
 
-// pendingChanges returns the documents that have changed between two offsets, from the first change on that x lacks.
-// It compares every version of a document, because the builder may be about to store one that was replaced since.
-func (s *Service) pendingChanges(ctx context.Context, x *index, from, to uint64) (*queue, error) {
-	if to-from > maxUnreported {
+// pendingChanges returns the documents that have changed between a report and the offset to, from the first change on
+// that x lacks. It compares every version of a document, because the builder may be about to store one that was
+// replaced since. During a hold, every change is pending until the builder has reviewed the hold.
+func (s *Service) pendingChanges(ctx context.Context, x *index, last report, to uint64) ([]job, error) {
+	if to-last.Done > maxUnreported {
 		return nil, errGap
 	}
-	waiting := newQueue()
-	for cursor := s.node.Events().Cursor(from); cursor.Position() < to && ctx.Err() == nil; {
+	var waiting jobList
+	for cursor := s.node.Events().Cursor(last.Done); cursor.Position() < to && ctx.Err() == nil; {
 		batch, err := cursor.Next(ctx, 0)
 		if err != nil || batch.Gap != nil {
 			return nil, errGap
 		}
 		for j, e := range x.changesIn(batch) {
-			if waiting.len() > 0 || !s.reflects(ctx, x, j.id, e) {
+			if len(waiting.jobs) > 0 || last.Held != "" || !s.reflects(ctx, x, j.id, e) {
 				waiting.add(j)
 			}
 		}
 	}
-	return waiting, ctx.Err()
+	return waiting.jobs, ctx.Err()
 }
 
 // changesIn yields the writes and deletes of the documents of x in batch.
@@ -206,9 +238,9 @@ func (s *Service) reflects(ctx context.Context, x *index, id string, e *event.Ev
 }
 
 // pendingDocuments returns the documents that differ from x, as if they had changed right after the offset done.
-func (s *Service) pendingDocuments(ctx context.Context, x *index, done uint64) (*queue, error) {
-	waiting := newQueue()
-	return waiting, s.sweep(ctx, x, func(ids []string) error {
+func (s *Service) pendingDocuments(ctx context.Context, x *index, done uint64) ([]job, error) {
+	var waiting jobList
+	err := s.sweep(ctx, x, func(ids []string) error {
 		for _, id := range ids {
 			d, err := s.compare(ctx, x, id, &providerResults{})
 			if err != nil {
@@ -220,6 +252,7 @@ func (s *Service) pendingDocuments(ctx context.Context, x *index, done uint64) (
 		}
 		return nil
 	})
+	return waiting.jobs, err
 }
 
 func (s *Service) countFailures(ctx context.Context, x *index, p *Progress) error {

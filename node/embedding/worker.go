@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -20,10 +18,7 @@ import (
 // retryPause is the time after which background work is tried again if the cluster has refused it.
 const retryPause = time.Second
 
-var (
-	errNoSources = errors.New("no collection is embedded")
-	errLeaseLost = errors.New("the lease has expired")
-)
+var errLeaseLost = errors.New("the lease has expired")
 
 // control is the state of the keys that decide which node does which work.
 type control struct {
@@ -69,13 +64,13 @@ func (s *Service) subscribe(prefix string, after uint64) *event.Subscription {
 // compete does the work whenever there is some and this node gets the lease, until ctx ends.
 func (s *Service) compete(ctx context.Context) {
 	for ctx.Err() == nil {
-		if err := s.workOrWait(ctx); err != nil && !errors.Is(err, errNoSources) {
+		if err := s.workOrWait(ctx); err != nil && !errors.Is(err, errIdle) {
 			task.Sleep(ctx, retryPause)
 		}
 	}
 }
 
-// workOrWait works for the duration of one lease if it is free, and otherwise waits for a change.
+// workOrWait works for the duration of one lease if it is free and there is work. Otherwise it waits for a change.
 func (s *Service) workOrWait(ctx context.Context) error {
 	c, err := s.readControl(ctx)
 	if err != nil {
@@ -87,9 +82,11 @@ func (s *Service) workOrWait(ctx context.Context) error {
 	} else if c.lease != nil {
 		return s.awaitChange(ctx, c)
 	}
-	if len(c.sources) == 0 {
+	if c.lease == nil || len(c.sources) == 0 {
 		s.orphans.Notify()
-		return s.awaitChange(ctx, c)
+		if hasWork, err := s.standBy(ctx, c); !hasWork {
+			return err
+		}
 	}
 	l, err := acquire(ctx, s.node, revision, c.sources[0])
 	if fault.Is(err, fault.RevisionMismatch) {
@@ -98,7 +95,7 @@ func (s *Service) workOrWait(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w := &worker{Service: s, lease: l, slots: semaphore.NewWeighted(maxRequests)}
+	w := &worker{Service: s, lease: l, slots: [lanes]*slots{newSlots(), newSlots()}}
 	return w.run()
 }
 
@@ -106,7 +103,10 @@ func (s *Service) workOrWait(ctx context.Context) error {
 type worker struct {
 	*Service
 	lease *lease
-	slots *semaphore.Weighted // limits the requests to the provider
+	slots [lanes]*slots
+
+	mu      sync.Mutex
+	workEnd time.Time // see workUntil
 
 	running sync.WaitGroup
 	stops   map[sourceVersion]context.CancelFunc
@@ -119,14 +119,17 @@ type sourceVersion struct {
 
 // run returns the reason why the lease has ended.
 func (w *worker) run() error {
-	w.log.Info("this node embeds the documents")
+	w.log.Debug("this node embeds the documents")
 	w.working.Store(true)
 	w.running.Go(w.lease.keep)
+	w.running.Go(w.releaseWhenIdle)
 	w.lease.end(w.supervise(w.lease.held))
 	w.running.Wait()
 	w.working.Store(false)
 	cause := context.Cause(w.lease.held)
-	w.log.Info("this node has stopped embedding", "cause", cause)
+	if !errors.Is(cause, errIdle) {
+		w.log.Info("this node has stopped embedding", "cause", cause)
+	}
 	return cause
 }
 
@@ -137,7 +140,7 @@ func (w *worker) supervise(ctx context.Context) error {
 		case err != nil:
 			return err
 		case len(c.sources) == 0:
-			return errNoSources
+			return errIdle
 		case c.lease == nil || c.lease.Revision != w.lease.revision:
 			return errLeaseLost
 		}
@@ -166,6 +169,7 @@ func (w *worker) assign(ctx context.Context, sources []*source) {
 }
 
 func (w *worker) start(ctx context.Context, src *source) context.CancelFunc {
+	w.workUntil(time.Now())
 	ctx, stop := context.WithCancel(ctx)
 	for _, x := range src.indexes() {
 		w.running.Go(func() { w.build(ctx, x) })
@@ -182,6 +186,9 @@ func (w *worker) build(ctx context.Context, x *index) {
 		err := newBuilder(w, x).run(ctx)
 		if time.Since(began) > longestPause {
 			pause = retryPause
+		}
+		if ctx.Err() == nil {
+			w.workUntil(time.Now().Add(pause))
 		}
 		if !task.Sleep(ctx, pause) {
 			return

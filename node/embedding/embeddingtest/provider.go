@@ -3,6 +3,7 @@ package embeddingtest
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -20,6 +21,9 @@ import (
 // Probe is the text by which nodes recognize a model.
 const Probe = "KissVDB recognizes a model by the vector of this sentence."
 
+// freshProbe begins the texts by which nodes find out whether a provider works.
+const freshProbe = "KissVDB checks the provider"
+
 // Faults says how a Provider misbehaves. The zero value is a healthy provider.
 type Faults struct {
 	Status int         // the status with which all requests fail
@@ -27,8 +31,16 @@ type Faults struct {
 	Header http.Header // headers of all failures, such as Retry-After or Location
 	Key    string      // the bearer without which requests get 401
 
-	Delay time.Duration // the time before each answer
-	Hang  bool          // whether requests wait until the faults change
+	Delay  time.Duration // the time before each answer
+	Hang   bool          // whether requests wait until the faults change
+	HangOn string        // limits Hang to the requests that contain this text
+	// PerByte is the time that each byte of a request takes. Such requests are handled one at a time.
+	PerByte time.Duration
+	// Load is the time that the model needs to load. As in Ollama, the loading begins anew if the caller hangs up.
+	Load time.Duration
+
+	Model       string // limits all faults to the requests for this model
+	CachedProbe bool   // whether a request for nothing but Probe is exempt from all faults
 
 	Poison    string // a text for which every request that contains it is refused
 	MaxInputs int    // the number of inputs above which a request is refused
@@ -46,16 +58,18 @@ type Faults struct {
 // concurrent use.
 type Provider struct {
 	dimensions int
+	working    chan struct{} // has an element while a request takes Faults.PerByte
 
 	mu                         sync.Mutex
 	faults                     Faults
 	changed                    chan struct{} // closed when the faults change
+	loaded                     bool          // whether a request has waited for Faults.Load
 	requests, passages, probes int
 }
 
 // New returns a healthy Provider whose vectors have the given dimension, unless a request asks for another.
 func New(dimensions int) *Provider {
-	return &Provider{dimensions: dimensions, changed: make(chan struct{})}
+	return &Provider{dimensions: dimensions, working: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
 // Fail replaces the provider's faults.
@@ -63,7 +77,7 @@ func (p *Provider) Fail(f Faults) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	close(p.changed)
-	p.faults, p.changed = f, make(chan struct{})
+	p.faults, p.changed, p.loaded = f, make(chan struct{}), false
 }
 
 // Requests returns the number of well-formed requests, including those that have failed.
@@ -105,7 +119,7 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	f := p.receive(r)
+	f := p.receive(r.Context(), &req)
 	if status, message := f.judge(&req, r.Header.Get("Authorization")); status != http.StatusOK {
 		maps.Copy(w.Header(), f.Header)
 		refuse(w, status, message)
@@ -120,23 +134,41 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // receive counts and delays a request, and returns the faults that apply to it.
-func (p *Provider) receive(r *http.Request) Faults {
+func (p *Provider) receive(ctx context.Context, req *request) Faults {
 	p.mu.Lock()
 	p.requests++
-	f, changed := p.faults, p.changed
+	f, changed, loaded := p.faults, p.changed, p.loaded
 	if f.Every > 0 && p.requests%f.Every != 0 {
 		f.Status = 0
 	}
 	p.mu.Unlock()
-	var delayed <-chan time.Time
-	if !f.Hang {
-		delayed = time.After(f.Delay)
+	if f.Model != "" && f.Model != req.Model || f.CachedProbe && slices.Equal(req.Input, []string{Probe}) {
+		return Faults{}
 	}
-	select {
-	case <-delayed:
-	case <-changed:
-	case <-r.Context().Done():
+	wait := func(d time.Duration) (elapsed bool) {
+		select {
+		case <-time.After(d):
+			return true
+		case <-changed:
+		case <-ctx.Done():
+		}
+		return false
 	}
+	texts := strings.Join(req.Input, "")
+	if f.Hang && strings.Contains(texts, f.HangOn) {
+		wait(math.MaxInt64)
+	}
+	if f.Load > 0 && !loaded && wait(f.Load) {
+		p.mu.Lock()
+		p.loaded = true
+		p.mu.Unlock()
+	}
+	if f.PerByte > 0 {
+		p.working <- struct{}{}
+		wait(time.Duration(len(texts)) * f.PerByte)
+		<-p.working
+	}
+	wait(f.Delay)
 	return f
 }
 
@@ -169,7 +201,7 @@ func (p *Provider) count(inputs []string) {
 	for _, text := range inputs {
 		if text == Probe {
 			p.probes++
-		} else {
+		} else if !strings.HasPrefix(text, freshProbe) {
 			p.passages++
 		}
 	}

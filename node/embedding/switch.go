@@ -1,0 +1,103 @@
+package embedding
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
+)
+
+const (
+	// A switch stops waiting for an empty queue once the queue has failed to shrink beside users' writes in
+	// maxSetbacks periods of setbackPeriod.
+	maxSetbacks   = 5
+	setbackPeriod = 2 * time.Second
+
+	// reviewShare limits the time that is spent on reviewing a held switch to 1/reviewShare.
+	reviewShare = 10
+)
+
+// hold is the reason why the next index must not replace the active index.
+type hold struct {
+	reason string // empty if there is none
+	offset uint64 // the reason takes the changes up to this offset into account
+}
+
+// completeSwitch makes the next index the active index, as soon as it has caught up and nothing holds it.
+func (b *builder) completeSwitch(ctx context.Context) error {
+	for {
+		wasHeld := b.progress().hold.reason != ""
+		await := b.catchUp
+		if wasHeld {
+			await = b.awaitReview
+		}
+		if err := await(ctx); err != nil {
+			return err
+		}
+		began, offset := time.Now(), b.progress().done
+		reason, err := b.reasonToHold(ctx)
+		if err != nil {
+			return err
+		}
+		b.setHold(hold{reason, offset})
+		if reason == "" && !wasHeld {
+			switched := *b.index.source
+			switched.Active, switched.Next = b.index, nil
+			if err := b.lease.write(b.index.source, switched.put()); !errors.Is(err, errPostponed) {
+				return err
+			}
+		}
+		b.workUntil(time.Now().Add(reviewShare * time.Since(began)))
+		task.Sleep(ctx, reviewShare*time.Since(began))
+	}
+}
+
+func (b *builder) setHold(h hold) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.reason != "" && b.hold.reason == "" {
+		b.log.Warn("a switch is held", "collection", b.index.source.Collection, "reason", h.reason)
+	}
+	b.hold = h
+}
+
+// catchUp waits until the next index has the documents that existed at the beginning of the switch, then until it has
+// those that were written meanwhile, and then until its queue is empty or stops shrinking.
+func (b *builder) catchUp(ctx context.Context) error {
+	if err := b.awaitProgress(ctx, func(p progress) bool { return p.done > 0 }); err != nil {
+		return err
+	}
+	goal := b.progress().position
+	if err := b.awaitProgress(ctx, func(p progress) bool { return p.done >= goal }); err != nil {
+		return err
+	}
+	setbacks, before, periodBegan := 0, b.progress(), time.Now()
+	return b.awaitProgress(ctx, func(p progress) bool {
+		if time.Since(periodBegan) >= setbackPeriod {
+			if p.changed > before.changed && p.passages >= before.passages {
+				setbacks++
+			}
+			before, periodBegan = p, time.Now()
+		}
+		if p.queued > 0 {
+			return setbacks >= maxSetbacks && p.problem == ""
+		}
+		// The queue may be empty only because the changes that the active index has are not yet examined.
+		active, _ := b.readReport(ctx, b.index.source.Active)
+		return p.position >= active.Done
+	})
+}
+
+// awaitReview waits until the next index has changes that the reason for its hold does not take into account.
+func (b *builder) awaitReview(ctx context.Context) error {
+	return b.awaitProgress(ctx, func(p progress) bool { return min(p.changed, p.done) > p.hold.offset })
+}
+
+func (b *builder) awaitProgress(ctx context.Context, suffices func(progress) bool) error {
+	const pollInterval = 50 * time.Millisecond
+	for ctx.Err() == nil && !suffices(b.progress()) {
+		task.Sleep(ctx, pollInterval)
+	}
+	return ctx.Err()
+}
