@@ -75,11 +75,19 @@ func (e environment) checkShared(name string) (err error) {
 // warnings describes the variables that are ignored because they fail checkShared.
 func (e environment) warnings() (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(e)) {
-		if err := e.checkShared(name); err != nil {
-			warnings = append(warnings, fmt.Sprintf("%s is ignored, because it %v", name, err))
+		if warning := e.whyIgnored(name); warning != "" {
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings
+}
+
+// whyIgnored describes the named variable if it fails checkShared, and returns "" otherwise.
+func (e environment) whyIgnored(name string) string {
+	if err := e.checkShared(name); err != nil {
+		return fmt.Sprintf("%s is ignored, because it %v", name, err)
+	}
+	return ""
 }
 
 // Validate implements kong.Resolver.

@@ -96,7 +96,11 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	}
 	settings := append(childEnviron(p.Environ), "LOGS="+devLogLevel(newEnvironment(p.Environ)))
 	settings = append(settings, c.SignIn.variables()...)
-	settings = append(settings, "EMBED_URL="+string(c.EmbedURL))
+	embedURL := string(c.EmbedURL)
+	if env := newEnvironment(p.Environ); embedURL == "" && env.whyIgnored("EMBED_URL") != "" {
+		embedURL = env["EMBED_URL"] // The nodes ignore it too, and tell their clients why.
+	}
+	settings = append(settings, "EMBED_URL="+embedURL)
 	environ := settings
 	for _, key := range c.keys() {
 		// Pass the key in the environment, because other users of this machine can see command-line flags.

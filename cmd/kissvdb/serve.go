@@ -102,6 +102,7 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	cfg.Tracer, cfg.ApplyFailpoint, cfg.MemoryLimit = tracer, p.ApplyFailpoint, memoryLimit
 	for {
 		apiCfg := c.apiConfig(base, pair, peerPair, files)
+		apiCfg.EmbedDisabled = newEnvironment(p.Environ).whyIgnored("EMBED_URL")
 		apiCfg.Tracer = tracer
 		restart, err := c.serve(ctx, cfg, apiCfg, pair, manager)
 		if !restart {
