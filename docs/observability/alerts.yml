@@ -216,6 +216,26 @@ groups:
           summary: The documents of {{ $labels.collection }} in {{ $labels.job }} wait to be embedded, and their queue does not shrink
           description: Answers lack the newest texts. Run kissvdb embed status to see the last error.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#embedding
+      - alert: KissVDBQuestionsWithoutVectors
+        expr: >-
+          increase(kissvdb_ask_words_only_total[30m]) > 2
+          and increase(kissvdb_ask_words_only_total[30m]) > increase(kissvdb_ask_questions_total[30m]) / 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} ranks the passages of many questions by words alone'
+          description: The provider fails or is slow, so answers are worse. The node's log and kissvdb embed status give the reason.
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#embedding
+      - alert: KissVDBQuestionsWithoutVectors
+        expr: >-
+          increase(kissvdb_ask_words_only_total[30m]) > 2
+          and increase(kissvdb_ask_words_only_total[30m]) > increase(kissvdb_ask_questions_total[30m]) / 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} ranks the passages of many questions by words alone'
+          description: The provider fails or is slow, so answers are worse. The node's log and kissvdb embed status give the reason.
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#embedding
       - alert: KissVDBClockWrong
         expr: abs(kissvdb_clock_ahead_seconds) > 2
         for: 10m

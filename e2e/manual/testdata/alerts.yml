@@ -229,6 +229,19 @@ tests:
       - {eval_time: 55m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBOverloaded"}', value: 1}]}
       - {eval_time: 70m, expr: 'ALERTS{alertstate="firing"}'}
 
+  - name: questions that lose their vectors, but not a few among many or a single one
+    interval: 1m
+    input_series:
+      - {series: 'kissvdb_build_info{job="a"}', values: 1x120}
+      - {series: 'kissvdb_ask_questions_total{job="a", instance="i1"}', values: 0+100x120}
+      - {series: 'kissvdb_ask_words_only_total{job="a", instance="i1"}', values: 0+2x40 180+100x19 2080x60}
+      - {series: 'kissvdb_ask_questions_total{job="a", instance="i2"}', values: 0x9 1x110}
+      - {series: 'kissvdb_ask_words_only_total{job="a", instance="i2"}', values: 0x9 1x110}
+    promql_expr_test:
+      - {eval_time: 35m, expr: 'ALERTS{alertstate="firing"}'}
+      - {eval_time: 58m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBQuestionsWithoutVectors"}', value: 1}]}
+      - {eval_time: 100m, expr: 'ALERTS{alertstate="firing"}'}
+
   - name: an embedding that is stuck, but not a long build or a single node that is cut off
     interval: 1m
     input_series:
