@@ -1,8 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestEmbeddingVariablesOfOtherProgramsAreIgnored(t *testing.T) {
@@ -25,4 +28,14 @@ func TestEmbeddingVariablesOfOtherProgramsAreIgnored(t *testing.T) {
 		t.Error("valid variables are ignored")
 	}
 	refusal(t, nil, "config", "--embed-url", "http://localhost/api/embeddings")
+}
+
+func TestClientsLearnWhyTheProviderIsIgnored(t *testing.T) {
+	t.Parallel()
+	port := fmt.Sprint(freePorts(t, 1))
+	start(t, []string{"EMBED_URL=http://localhost/v1/embeddings"}, "serve", "--port", port)
+	testenv.Eventually(t, "the reason", func() bool {
+		_, stderr, _ := runOnce("embed", "set", "faq", "--model", "m", "--fields", "text", "--port", port)
+		return strings.Contains(stderr, "must not end in /embeddings")
+	})
 }

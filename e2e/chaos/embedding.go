@@ -37,7 +37,7 @@ func (s *simulator) startProvider() (*embeddingtest.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	provider := embeddingtest.New(8)
+	provider := embeddingtest.New(check.PassageDimensions)
 	provider.Fail(embeddingtest.Faults{Poison: check.Poison})
 	go http.Serve(listener, provider)
 	return provider, nil
@@ -87,25 +87,29 @@ func unlessCausedByFault(err error) error {
 
 func (l *librarian) tenant() string { return choose(l.random, "ann", "bob") }
 
+func (l *librarian) title() string { return choose(l.random, "", "Care", "Repairs", "Spare parts") }
+
 func (l *librarian) paragraph() string {
 	return fmt.Sprintf("About %s %d.", choose(l.random, "pumps", "valves", "filters", "motors"), l.random.IntN(3))
 }
 
-// edit deletes an article, moves it to another tenant, or writes it, sometimes with an expiry.
+// edit deletes an article, moves it to another tenant, changes its title, or writes it, sometimes with an expiry.
 func (l *librarian) edit(ctx context.Context) (err error) {
 	path := fmt.Sprint(articlesPath, l.random.IntN(articles))
-	article := check.Article{Tenant: l.tenant()}
+	article := check.Article{Tenant: l.tenant(), Title: l.title()}
 	for range l.random.IntN(6) {
 		article.Paragraphs = append(article.Paragraphs, l.paragraph())
 	}
 	if l.random.IntN(15) == 0 {
 		article.Paragraphs = append(article.Paragraphs, "About a "+check.Poison)
 	}
-	switch l.random.IntN(6) {
+	switch l.random.IntN(7) {
 	case 0:
 		_, err = l.ledger.node().Do(ctx, http.MethodDelete, path, nil, nil)
 	case 1, 2:
 		_, err = l.ledger.node().Do(ctx, http.MethodPatch, path, map[string]string{"tenant": article.Tenant}, nil)
+	case 3:
+		_, err = l.ledger.node().Do(ctx, http.MethodPatch, path, map[string]string{"title": article.Title}, nil)
 	default:
 		_, err = l.ledger.node().Do(ctx, http.MethodPut, path+choose(l.random, "", "", "?ttl_ms=2000"), article, nil)
 	}
@@ -114,8 +118,10 @@ func (l *librarian) edit(ctx context.Context) (err error) {
 
 // ask records the answer to a question, which a filter or the rule of a token may limit to one tenant.
 func (l *librarian) ask(ctx context.Context) (err error) {
-	node, answer := *l.ledger.node(), &check.Answer{}
-	body := map[string]any{"text": l.paragraph(), "limit": 20, "per_document": 3}
+	node, answer := *l.ledger.node(), &check.Answer{Question: l.title() + " " + l.paragraph()}
+	body := map[string]any{
+		"text": answer.Question, "limit": 20, "per_document": 3, "language": choose(l.random, "", "english"),
+	}
 	switch l.random.IntN(3) {
 	case 0:
 		answer.Tenant = l.tenant()
@@ -184,8 +190,9 @@ func (l *librarian) operate(ctx context.Context) (err error) {
 
 func (l *librarian) set(ctx context.Context) error {
 	_, err := l.ledger.node().Do(ctx, http.MethodPut, embedPath, map[string]any{
-		"model": choose(l.random, "small", "large"), "max_passages": choose(l.random, 10, 20),
+		"model": choose(l.random, check.Models...), "max_passages": choose(l.random, 10, 20),
 		"fields": []string{"body"}, "filter_fields": []string{"tenant"}, "passage_bytes": passageBytes,
+		"title_field": choose(l.random, "", "title", "title"),
 	}, nil)
 	return err
 }

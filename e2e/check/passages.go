@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -16,28 +17,53 @@ const (
 	Articles = "articles"
 	// Poison is a word for which the provider always refuses a passage.
 	Poison = "poison"
+	// PassageDimensions is the dimension of the provider's vectors.
+	PassageDimensions = 8
 
 	articlePrefix  = "doc:" + Articles + ":"
 	reservedPrefix = "_kissvdb."
 	settingPrefix  = reservedPrefix + "embed:"
 )
 
+// Models are the models with which Articles is embedded.
+var Models = []string{"small", "large"}
+
 // Article is a document of Articles. Its paragraphs have such a length that each becomes one passage.
 type Article struct {
 	Tenant     string   `json:"tenant"`
+	Title      string   `json:"title"`
 	Paragraphs []string `json:"body"`
+}
+
+// passages returns the passages of a, for a setting with or without a title field.
+func (a *Article) passages(id string, titled bool) (passages []passage) {
+	p := passage{ID: id}
+	p.Filter.Tenant = a.Tenant
+	if titled && a.Title != "" && len(a.Paragraphs) == 0 {
+		p.Text = a.Title
+		return []passage{p}
+	}
+	if titled {
+		p.Title = a.Title
+	}
+	for _, p.Text = range a.Paragraphs {
+		passages = append(passages, p)
+	}
+	return passages
 }
 
 // Answer is the response to a question.
 type Answer struct {
-	Tenant string // the tenant to which a filter or a rule has limited the question, if any
-	Hits   []Hit
+	Question string
+	Tenant   string // the tenant to which a filter or a rule has limited the question, if any
+	Hits     []Hit
 }
 
 // Hit is a passage in an Answer.
 type Hit struct {
 	ID, Passage string
 	Revision    uint64
+	Similarity  *float64 // nil if the question had no vector
 }
 
 // ofEmbedding reports whether the named item is an article, or is derived from articles.
@@ -55,11 +81,35 @@ func (a *Answer) diff(store Store) string {
 	for _, hit := range a.Hits {
 		article, item := store.article(hit.ID), store[articlePrefix+hit.ID]
 		visible := a.Tenant == "" || a.Tenant == article.Tenant
-		if !visible || hit.Revision != item.Revision || !slices.Contains(article.Paragraphs, hit.Passage) {
+		passages := slices.Concat(article.passages(hit.ID, false), article.passages(hit.ID, true))
+		isHit := func(p passage) bool { return p.Text == hit.Passage && a.explains(&p, hit.Similarity) }
+		if !visible || hit.Revision != item.Revision || !slices.ContainsFunc(passages, isHit) {
 			return fmt.Sprintf("the answer for the tenant %q has %+v, but the article is %+v", a.Tenant, hit, item)
 		}
 	}
 	return ""
+}
+
+// explains reports whether one of the models gives p and the question that similarity. This reveals a hit that was
+// found by an outdated title.
+func (a *Answer) explains(p *passage, similarity *float64) bool {
+	if similarity == nil {
+		return true
+	}
+	for _, model := range Models {
+		// For up to a minute, a node does not notice that its questions get the vectors of another model.
+		for _, asked := range []string{model, embeddingtest.Retrained(model)} {
+			var product float64
+			question := embeddingtest.Vector(asked, a.Question, PassageDimensions)
+			for i, value := range p.vector(model) {
+				product += float64(value) * float64(question[i])
+			}
+			if math.Abs(product-*similarity) < 1e-5 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // library follows the articles and their passages through the stream.
@@ -68,6 +118,7 @@ type library struct {
 	changed map[string]uint64 // the offset of each article's last change
 	models  map[string]string // the model of each collection of passages
 	active  string            // the collection that answers questions
+	titled  bool              // whether the setting of that collection has a title field
 }
 
 // Passages checks the vectors that the stream has for articles, and every status that was ready.
@@ -82,8 +133,7 @@ func Passages(ops []Op, stream []Event) []*Result {
 		l.apply(e)
 		if model, ok := l.models[e.Data.Collection]; ok && e.Data.Vector != nil {
 			vectors.Checked++
-			want := embeddingtest.Vector(model, parsePassage(string(e.Data.Meta)).Text, len(e.Data.Vector))
-			if !slices.Equal(e.Data.Vector, want) {
+			if p := parsePassage(string(e.Data.Meta)); !slices.Equal(e.Data.Vector, p.vector(model)) {
 				vectors.violated("offset %d: %s lacks the vector of %s", e.Offset, e.Data.Meta, model)
 			}
 		}
@@ -106,19 +156,27 @@ func (l *library) apply(e *Event) {
 		var source struct {
 			Active, Next struct {
 				Number  uint64
-				Setting struct{ Model string }
+				Setting struct {
+					Model      string
+					TitleField string `json:"title_field"`
+				}
 			}
 		}
 		json.Unmarshal(e.Data.Value, &source)
 		l.active = fmt.Sprint(reservedPrefix, hash, ".", source.Active.Number)
+		l.titled = source.Active.Setting.TitleField != ""
 		l.models[l.active] = source.Active.Setting.Model
 		l.models[fmt.Sprint(reservedPrefix, hash, ".", source.Next.Number)] = source.Next.Setting.Model
 	}
 }
 
 type passage struct {
-	ID, Text string
-	Filter   struct{ Tenant string }
+	ID, Title, Text string
+	Filter          struct{ Tenant string }
+}
+
+func (p *passage) vector(model string) []float32 {
+	return embeddingtest.Vector(model, p.Title+" "+p.Text, PassageDimensions)
 }
 
 func parsePassage(meta string) (p passage) {
@@ -141,9 +199,9 @@ func (l *library) passages(offset uint64) (has, want map[passage]int) {
 	}
 	for id, changed := range l.changed {
 		article := l.store.article(id)
-		for _, text := range article.Paragraphs {
-			if changed <= offset && !strings.Contains(text, Poison) {
-				want[passage{id, text, struct{ Tenant string }{article.Tenant}}] = 1
+		for _, p := range article.passages(id, l.titled) {
+			if changed <= offset && !strings.Contains(p.Text, Poison) {
+				want[p] = 1
 			}
 		}
 	}

@@ -11,6 +11,14 @@ var embeddingMutations = []mutation{
 		by:     test("node/embedding", "TestRandomChangesAcrossGaps"), says: "is false",
 	},
 	{
+		name:   "ask-outdated-title",
+		breaks: "a hit is found by the title that its document has",
+		file:   "node/embedding/document.go",
+		old:    "digest(document, p.field, p.text, p.title)",
+		new:    "digest(document, p.field, p.text)",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 1 --seeds 1 --faults kill,pause"}, says: "the answer for the tenant",
+	},
+	{
 		name:   "embed-keeps-deleted",
 		breaks: "a document that is deleted during a gap loses its passages",
 		file:   "node/embedding/difference.go",

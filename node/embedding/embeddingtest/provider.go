@@ -210,7 +210,7 @@ func (p *Provider) count(inputs []string) {
 func (p *Provider) embed(req *request, f *Faults) (data []embedding) {
 	model := req.Model
 	if f.OtherModel {
-		model += ", retrained"
+		model = Retrained(model)
 	}
 	for i, text := range slices.Backward(req.Input) {
 		vector := Vector(model, text, cmp.Or(req.Dimensions, p.dimensions))
@@ -234,6 +234,9 @@ func send(w http.ResponseWriter, status int, body any) {
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) // The caller may have left.
 }
+
+// Retrained returns the model that answers in place of the given model under Faults.OtherModel.
+func Retrained(model string) string { return model + ", retrained" }
 
 // Vector returns the unit vector that a Provider gives to a text. Texts with common words have similar vectors, and
 // the vectors of different models are unrelated.
