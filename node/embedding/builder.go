@@ -258,26 +258,33 @@ func (b *builder) progress() progress {
 	return p
 }
 
-// publish stores a report whenever the last one is outdated.
+// publish keeps the report current.
 func (b *builder) publish(ctx context.Context) error {
 	for task.Sleep(ctx, reportInterval) {
-		last, err := b.readReport(ctx, b.index)
-		if err != nil {
-			return err
-		}
-		r, due := b.nextReport(last)
-		if due || r.Queued > 0 {
-			b.workUntil(time.Now())
-		}
-		if !due {
-			continue
-		}
-		err = b.lease.write(b.index.source, putKey(b.index.reportKey(), &r))
-		if err != nil && !errors.Is(err, errPostponed) {
+		if err := b.storeReport(ctx); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// storeReport replaces the last report if it is outdated, and the cluster has room.
+func (b *builder) storeReport(ctx context.Context) error {
+	last, err := b.readReport(ctx, b.index)
+	if err != nil {
+		return err
+	}
+	r, due := b.nextReport(last)
+	if due || r.Queued > 0 {
+		b.workUntil(time.Now())
+	}
+	if !due {
+		return nil
+	}
+	if err := b.lease.write(b.index.source, putKey(b.index.reportKey(), &r)); !errors.Is(err, errPostponed) {
+		return err
+	}
+	return nil
 }
 
 // nextReport returns the current report, and whether it should replace last.

@@ -42,15 +42,23 @@ func (b *builder) completeSwitch(ctx context.Context) error {
 		}
 		b.setHold(hold{reason, offset})
 		if reason == "" && !wasHeld {
-			switched := *b.index.source
-			switched.Active, switched.Next = b.index, nil
-			if err := b.lease.write(b.index.source, switched.put()); !errors.Is(err, errPostponed) {
+			if err := b.activate(ctx); !errors.Is(err, errPostponed) {
 				return err
 			}
 		}
 		b.workUntil(time.Now().Add(reviewShare * time.Since(began)))
 		task.Sleep(ctx, reviewShare*time.Since(began))
 	}
+}
+
+// activate replaces the active index. The builder that succeeds b continues from the report.
+func (b *builder) activate(ctx context.Context) error {
+	if err := b.storeReport(ctx); err != nil {
+		return err
+	}
+	switched := *b.index.source
+	switched.Active, switched.Next = b.index, nil
+	return b.lease.write(b.index.source, switched.put())
 }
 
 func (b *builder) setHold(h hold) {

@@ -113,7 +113,7 @@ func TestSwitchWaitsForDocumentsWrittenMeanwhile(t *testing.T) {
 					f.put(fmt.Sprint(i), "a", paragraphs("pumps", 10)...)
 				}
 				f.within(time.Minute, "the switch", func() bool { return f.status(0).Next == nil })
-				if s := f.status(0); s.Passages != 365 {
+				if s := f.status(0); s.Passages != 365 || !s.Ready {
 					t.Errorf("at the switch, the status is %s", encode(s))
 				}
 			})
