@@ -47,7 +47,7 @@ type commandLine struct {
 	Restore    restoreCommand    `cmd:"" help:"Restore a backup, or what is left of a cluster."`
 	Inspect    inspectCommand    `cmd:"" help:"Show what is in a backup or a data folder."`
 	Export     exportCommand     `cmd:"" help:"Write data to a file for other programs."`
-	Import     importCommand     `cmd:"" help:"Read data from a file."`
+	Import     importCommand     `cmd:"" help:"Read data from a file, or texts from a folder."`
 	Vacuum     vacuumCommand     `cmd:"" help:"Free the space of deleted vectors."`
 	Config     configCommand     `cmd:"" help:"Show the settings of a node, and where they come from."`
 	Completion completionCommand `cmd:"" help:"Print a script that completes commands in your shell."`

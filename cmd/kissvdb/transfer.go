@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
@@ -59,12 +61,20 @@ func endedEarly(err error) bool {
 	return err != nil && !errors.As(err, &incomplete)
 }
 
-// importCommand loads the contents of a file into a running cluster.
+// importCommand loads the contents of a file, or a folder of texts, into a running cluster.
 type importCommand struct {
 	Cluster
 	Into string `arg:"" help:"Where to import to: state (keys), doc/NAME (documents), vector/NAME (vectors), sql (a whole SQL database) or sql/TABLE."`
-	File Path   `arg:"" help:"File to read, or - for standard input. It may be compressed with gzip, zstd or bzip2."`
+	File Path   `arg:"" help:"File to read, or - for standard input. It may be compressed with gzip, zstd or bzip2. For doc/NAME, also a folder of texts."`
 
+	FileFlags
+	Encoding string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252. In a folder, of the files that are not Unicode."`
+	Source   string `placeholder:"NAME" help:"Value of the field source in the documents of a folder. Without it, the name of the folder."`
+	Prune    bool   `help:"Delete the documents of the source whose files are gone from the folder."`
+}
+
+// FileFlags holds the flags of an import that do not apply to a folder.
+type FileFlags struct {
 	Format       string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql. Without it, the name of the file tells, and the standard input has jsonl or a dump."`
 	Dialect      string `placeholder:"NAME" help:"postgres reads the CSV of PostgreSQL's COPY exactly, with its NULLs, empty text, booleans and bytes. mysql does the same for SELECT ... INTO OUTFILE and COPY's text format, which have no header."`
 	SkipLines    int64  `placeholder:"N" min:"0" max:"1000000000" help:"Ignore the first N lines of a csv or tsv file."`
@@ -80,7 +90,6 @@ type importCommand struct {
 	Delimiter    string `placeholder:"CHARACTER" help:"What separates the cells of a table: a character or tab."`
 	Quotes       string `placeholder:"MODE" help:"What double quotes mean in a table: csv (they enclose cells) or none (they are ordinary characters)."`
 	Plain        bool   `help:"Keep an apostrophe before a formula, which otherwise is a mark of export."`
-	Encoding     string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252."`
 	Metric       string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, dot or euclidean."`
 	Resume       bool   `help:"Continue an import of this file that was interrupted."`
 
@@ -92,13 +101,52 @@ type importCommand struct {
 func (*importCommand) Help() string {
 	return "Asks the node on this machine. Existing data with the same ids is replaced, but not rows of SQL tables. " +
 		"The options are needed only if the file does not tell by itself. " +
-		"Rows that are rejected are reported with their line, the others are written, and the exit code is 1. " +
-		"Example:\n\n" +
-		"  kissvdb import doc/books books.csv"
+		"Rows that are rejected are reported with their line, the others are written, and the exit code is 1.\n\n" +
+		"Each .md and .txt file below a folder becomes a document with the fields text, title and source, " +
+		"and with its relative path as the id. Hidden names, links and unchanged files are skipped. " +
+		"Documents of another source are never changed. Examples:\n\n" +
+		"  kissvdb import doc/books books.csv\n" +
+		"  kissvdb import doc/texts ./handbook --prune"
 }
 
-// Run imports the file and prints a summary. It fails if any row was rejected.
+// Run imports the file or the folder, and prints a summary.
 func (c *importCommand) Run(ctx context.Context, p *Program) error {
+	info, err := os.Stat(string(c.File))
+	switch {
+	case c.File != "-" && err == nil && info.IsDir():
+		return c.importFolder(ctx, p)
+	case c.Source == "" && !c.Prune:
+		return c.importFile(ctx, p)
+	case c.File != "-" && err != nil:
+		return err
+	}
+	return &usageError{"--source, --prune", fmt.Sprintf("are for a folder, which %s is not", c.File)}
+}
+
+// importFolder fails if any file was not stored.
+func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
+	if c.FileFlags != (FileFlags{}) && strings.HasPrefix(c.Into, "doc/") {
+		return &usageError{string(c.File), "is a folder, which takes --source, --prune and --encoding, but no flags for files"}
+	}
+	node, err := c.newClient(transferRetryTimeout)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	done, err := (&transfer.FolderImport{
+		Client: node, Into: c.Into, Folder: string(c.File), Source: c.Source, Encoding: c.Encoding, Prune: c.Prune,
+		Report: p.Stderr, Bar: terminal(p.Stderr),
+	}).Run(ctx)
+	if done == (transfer.FolderResult{}) {
+		return optionError(err)
+	}
+	_, printErr := fmt.Fprintf(p.Stdout, "%s: %s written%s%s\n", c.Into, results.Count(done.Written, "file"),
+		andCount(done.Unchanged, "unchanged"), andCount(done.Deleted, "deleted"))
+	return errors.Join(err, printErr)
+}
+
+// importFile fails if any row was rejected.
+func (c *importCommand) importFile(ctx context.Context, p *Program) error {
 	if err := useWritableTemp(newEnvironment(p.Environ)); err != nil {
 		return err
 	}

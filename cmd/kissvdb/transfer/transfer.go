@@ -2,6 +2,8 @@
 // restores parts of a backup into a running cluster. It uses only the cluster's public API.
 //
 //	import.go, export.go               the entry points for importing and exporting
+//	folder.go, folderwrite.go          importing a folder of texts; writing and deleting its documents
+//	textfile.go, title.go              finding and decoding the files of a folder; their titles
 //	restore.go, copier.go              copying parts of a backup into a cluster
 //	restoreitems.go                    restoring keys, documents and vectors
 //	merge.go, mergetable.go            copying tables into a database where they may already exist

@@ -1,0 +1,164 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+)
+
+// A FolderImport stores each Markdown and text file below a folder as a document, whose id is the file's relative
+// path. It changes only the documents of its source.
+type FolderImport struct {
+	Client   *client.Client
+	Into     string // the destination, doc/NAME
+	Folder   string
+	Source   string // the value of the documents' field source; empty means the name of the folder
+	Encoding string // the encoding of the files that are not Unicode; if it is empty, they are rejected
+	Prune    bool   // whether to delete the documents of the source whose files are gone
+
+	Report io.Writer // receives a line for each deleted document and each failure
+	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
+}
+
+// A FolderResult counts the files and documents of a FolderImport by outcome.
+type FolderResult struct {
+	Written   int
+	Unchanged int
+	Deleted   int
+	Failed    int // files and subfolders that were not stored, and documents that were not deleted
+}
+
+// A folderImporter is the state of one run of a FolderImport.
+type folderImporter struct {
+	FolderResult
+	// client reads linearizably, because a new session must see what earlier imports have written.
+	client     *client.Client
+	collection string
+	source     string
+	charset    encoding.Encoding
+	notes      io.Writer
+	bar        *bar
+	unreadable bool // whether a file or a subfolder could not be read
+}
+
+// Run imports the folder. It reports the files that cannot be stored, stores the others, and then returns an error.
+func (f *FolderImport) Run(ctx context.Context) (FolderResult, error) {
+	im, err := f.newImporter()
+	if err != nil {
+		return FolderResult{}, err
+	}
+	defer im.bar.clear()
+	// The documents are listed before the files, so that a concurrent import of an added file is not undone.
+	var revisions map[string]uint64
+	if f.Prune {
+		if revisions, err = im.listDocuments(ctx); err != nil {
+			return FolderResult{}, err
+		}
+	}
+	files, err := listTextFiles(f.Folder, im.failToRead)
+	if err != nil {
+		return FolderResult{}, err
+	}
+	if len(files) == 0 {
+		return im.FolderResult, fmt.Errorf("found no .md or .txt file in %s, so nothing was changed; "+
+			"hidden names and links are skipped", f.Folder)
+	}
+	if err := im.storeAll(ctx, files); err != nil {
+		return im.FolderResult, err
+	}
+	for _, file := range files {
+		delete(revisions, file.id)
+	}
+	if len(revisions) > 0 && im.unreadable {
+		fmt.Fprintln(im.notes, "warning: --prune has deleted nothing, because a part of the folder could not be read")
+	} else if err := im.prune(ctx, revisions); err != nil {
+		return im.FolderResult, err
+	}
+	if im.Failed > 0 {
+		return im.FolderResult, fmt.Errorf("failed for %s", results.Count(im.Failed, "path"))
+	}
+	return im.FolderResult, nil
+}
+
+func (f *FolderImport) newImporter() (im *folderImporter, err error) {
+	collection, ok := strings.CutPrefix(f.Into, "doc/")
+	if !ok || collection == "" {
+		return nil, fmt.Errorf("%s is a directory: import it into doc/NAME, or import its files one at a time", f.Folder)
+	}
+	bar := newBar(f.Bar, 0)
+	im = &folderImporter{client: f.Client.Linearizable(), collection: collection, notes: bar.above(f.Report), bar: bar}
+	if f.Encoding != "" {
+		if im.charset, err = findEncoding(f.Encoding); err != nil {
+			return nil, err
+		}
+	}
+	im.source, err = f.chooseSource()
+	return im, err
+}
+
+// chooseSource returns the source of the documents. A folder that is a link keeps the name of the link, so that its
+// source stays the same if the link gets another target.
+func (f *FolderImport) chooseSource() (string, error) {
+	source := f.Source
+	if source == "" {
+		absolute, err := filepath.Abs(f.Folder)
+		if err != nil {
+			return "", err
+		}
+		if _, source = filepath.Split(absolute); source == "" {
+			return "", &OptionError{"--source", "is required, because the folder has no name"}
+		}
+	}
+	if !utf8.ValidString(source) {
+		return "", &OptionError{"--source", fmt.Sprintf("must be UTF-8, which %q is not", source)}
+	}
+	return source, nil
+}
+
+// storeAll reads and stores the files in batches.
+func (im *folderImporter) storeAll(ctx context.Context, files []textFile) error {
+	im.bar.size = int64(len(files))
+	var batch []fileDocument
+	size := 0
+	for i, file := range files {
+		text, err := file.read(im.charset)
+		switch {
+		case err == nil:
+			batch = append(batch, newFileDocument(file.id, text, im.source))
+			size += len(text)
+		case errors.Is(err, errFileTooLarge), errors.Is(err, errFileName):
+			im.fail(file.id, err)
+		default:
+			im.failToRead(file.id, err)
+		}
+		if len(batch) == batchRows || size >= batchBytes || i == len(files)-1 {
+			if err := im.store(ctx, batch); err != nil {
+				return err
+			}
+			batch, size = nil, 0
+			im.bar.show(int64(i+1), i+1)
+		}
+	}
+	return nil
+}
+
+// fail reports that the file, subfolder or document with this id is left as it was.
+func (im *folderImporter) fail(id string, err error) {
+	im.Failed++
+	fmt.Fprintln(im.notes, results.Printable(fmt.Sprintf("%s: %v", id, err)))
+}
+
+// failToRead is like fail, but also keeps the import from deleting documents.
+func (im *folderImporter) failToRead(id string, err error) {
+	im.unreadable = true
+	im.fail(id, err)
+}
