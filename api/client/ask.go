@@ -18,6 +18,8 @@ type Question struct {
 	PerDocument int `json:"per_document,omitzero"`
 	// Fields lists the fields of the documents to return. Nil returns none.
 	Fields []string `json:"fields,omitzero"`
+	// Language, such as "english", selects the rules for stemming and stop words.
+	Language string `json:"language,omitzero"`
 }
 
 // An Answer holds the passages that best match a [Question].
@@ -35,6 +37,9 @@ type PassageHit struct {
 	Score    float64         `json:"score"`
 	Doc      json.RawMessage `json:"doc,omitzero"` // nil unless Question.Fields is set
 	Revision uint64          `json:"revision"`     // the revision of the document
+	// Similarity is the cosine between the passage and the question. It is nil if the answer is not Semantic, or
+	// if the node is of version 0.8.
+	Similarity *float64 `json:"similarity,omitzero"`
 }
 
 // Ask returns the passages that best match a question, by meaning and by words. Unless the collection has a setting

@@ -24,6 +24,9 @@ type Embedding struct {
 	// PassagePrefix and QuestionPrefix precede the texts that are sent to the provider, as some models require.
 	PassagePrefix  string `json:"passage_prefix,omitzero"`
 	QuestionPrefix string `json:"question_prefix,omitzero"`
+	// TitleField, if not empty, is the path of a title whose first 200 bytes precede each passage, for the model
+	// and for the words.
+	TitleField string `json:"title_field,omitzero"`
 }
 
 // EmbeddingProgress is a setting, and how far the cluster has got with it.
@@ -34,6 +37,8 @@ type EmbeddingProgress struct {
 	Failed   int                `json:"failed"`            // the number of passages and documents that were set aside
 	Failures []EmbeddingFailure `json:"failures,omitzero"` // the first few of those
 	Error    string             `json:"error,omitzero"`    // the last error, if any
+	// Held is true if the cluster does not switch to this setting, because answers would be lost. Error says why.
+	Held bool `json:"held,omitzero"`
 }
 
 // An EmbeddingFailure says why a document, or one of its passages, was set aside.
@@ -69,7 +74,8 @@ func (d Documents) Embedding(ctx context.Context) (status EmbeddingStatus, err e
 }
 
 // WaitForEmbedding waits until no switch is pending, and the changes from before the call are embedded or set aside.
-// An outage of the provider does not end the wait. If progress is not nil, it receives each status that is not ready.
+// An outage of the provider does not end the wait, but a held switch does: its status is returned with the error
+// [ErrSwitchHeld]. If progress is not nil, it receives each status after which the wait goes on.
 func (d Documents) WaitForEmbedding(ctx context.Context, progress func(EmbeddingStatus)) (EmbeddingStatus, error) {
 	const minPause, maxPause = 20 * time.Millisecond, 500 * time.Millisecond
 	d.client = d.client.KeepUser()
@@ -82,6 +88,9 @@ func (d Documents) WaitForEmbedding(ctx context.Context, progress func(Embedding
 		status, err := d.Embedding(ctx)
 		if err != nil || status.Ready {
 			return status, err
+		}
+		if status.Next != nil && status.Next.Held {
+			return status, newError(ErrSwitchHeld, "%s", status.Next.Error)
 		}
 		if progress != nil {
 			progress(status)

@@ -68,6 +68,10 @@ const (
 	ErrClaimLost Code = "claim_lost"
 )
 
+// ErrSwitchHeld means that [Documents.WaitForEmbedding] has found a switch that the cluster does not complete, because
+// answers would be lost. The earlier setting keeps answering.
+const ErrSwitchHeld Code = "switch_held"
+
 // ErrUnknownOutcome is wrapped in the error of a write that got no response and may have
 // taken effect. If the write was made with [Client.WithKey], repeat it with the same key
 // to learn the outcome; it never takes effect twice.

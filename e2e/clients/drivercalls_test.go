@@ -208,6 +208,7 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 	case "doc.ask":
 		return docs.Ask(c.ctx, client.Question{
 			Text: a.Text, Filter: a.Filter, Limit: *cmp.Or(a.Limit, new(0)), PerDocument: a.PerDocument, Fields: a.Fields,
+			Language: a.Language,
 		})
 	case "doc.set_embedding":
 		a.Embedding.Fields = a.Fields

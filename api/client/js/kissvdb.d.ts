@@ -27,8 +27,8 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable'
  *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
- *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described
- *   in docs/HTTP.md
+ *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost' | 'switch_held'} Code
+ *   as described in docs/HTTP.md
  */
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
 /**
@@ -38,6 +38,7 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
  * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
  *   with the same key to learn the outcome. After any other error, a write has not taken effect.
  * - `locked`, `lock_lost`, `claim_lost`: see `KissVDB.lock`, Lock and Job.
+ * - `switch_held`: see `Documents.waitForEmbedding`.
  */
 export class KissVDBError extends Error {
     /**
@@ -152,7 +153,8 @@ export class Documents<T = any> {
      *  @returns {Promise<EmbeddingStatus | undefined>} */
     embedding(): Promise<EmbeddingStatus | undefined>;
     /** Waits until no switch is pending, and the changes from before the call are embedded or set aside. An outage of
-     *  the provider does not end the wait. After `wait_ms`, the result is a status that is not `ready`.
+     *  the provider does not end the wait, but a held switch makes it fail with `switch_held`. After `wait_ms`, the
+     *  result is a status that is not `ready`.
      *  @type {(options?: Wait) => Promise<EmbeddingStatus>} */
     waitForEmbedding(options?: Wait | undefined): Promise<EmbeddingStatus>;
     /** Queues the passages and documents that were set aside again.
@@ -825,10 +827,9 @@ export type View = {
     changes: Event[];
 };
 /**
- * as described
- *   in docs/HTTP.md
+ * as described in docs/HTTP.md
  */
-export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
+export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost' | 'switch_held';
 /**
  * the result of one write in a batch
  */
@@ -1098,12 +1099,21 @@ export type Question = {
      * the fields to return in `doc`; none by default
      */
     fields?: string[] | undefined;
+    /**
+     * such as `english`, for stemming and stop words
+     */
+    language?: string | undefined;
 };
+/**
+ * `similarity` is the cosine between the passage and the question; it is missing if the
+ *   answer is not `semantic`, or if the node is of version 0.8
+ */
 export type PassageHit<T = any> = {
     id: string;
     field: string;
     passage: string;
     score: number;
+    similarity?: number;
     doc?: Partial<T>;
     revision: number;
 };
@@ -1127,6 +1137,11 @@ export type Embedding = {
      * the paths of the texts; each leads to a string or to an array of strings
      */
     fields: string[];
+    /**
+     * the path of a title whose first 200 bytes precede each passage, for the model and
+     * for the words
+     */
+    title_field?: string | undefined;
     /**
      * the fields that the filter of a question and the rules of a token may use
      */
@@ -1153,8 +1168,9 @@ export type Embedding = {
     question_prefix?: string | undefined;
 };
 /**
- * `queued` counts the documents that wait, and `failed` counts the passages and
- *   documents that were set aside
+ * `queued` counts the documents that wait, and `failed` counts the
+ *   passages and documents that were set aside. `held` is true if the cluster does not switch to this setting, because
+ *   answers would be lost; `error` says why
  */
 export type EmbeddingProgress = Embedding & {
     passages: number;
@@ -1165,6 +1181,7 @@ export type EmbeddingProgress = Embedding & {
         error: string;
     }[];
     error?: string;
+    held?: boolean;
 };
 /**
  * `ready` is true if no

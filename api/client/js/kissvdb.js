@@ -110,8 +110,8 @@ function fieldOf(line) {
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable'
  *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
- *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described
- *   in docs/HTTP.md
+ *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost' | 'switch_held'} Code
+ *   as described in docs/HTTP.md
  */
 
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
@@ -123,6 +123,7 @@ function fieldOf(line) {
  * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
  *   with the same key to learn the outcome. After any other error, a write has not taken effect.
  * - `locked`, `lock_lost`, `claim_lost`: see `KissVDB.lock`, Lock and Job.
+ * - `switch_held`: see `Documents.waitForEmbedding`.
  */
 export class KissVDBError extends Error {
   /**
@@ -2029,11 +2030,14 @@ function updatesIn(method, path, body) {
  * @property {number} [limit] the maximum number of hits; 5 by default
  * @property {number} [per_document] the maximum number of hits from one document; 1 by default
  * @property {string[]} [fields] the fields to return in `doc`; none by default
+ * @property {string} [language] such as `english`, for stemming and stop words
  */
 
 /**
  * @template [T=any]
- * @typedef {{id: string, field: string, passage: string, score: number, doc?: Partial<T>, revision: number}} PassageHit
+ * @typedef {{id: string, field: string, passage: string, score: number, similarity?: number, doc?: Partial<T>,
+ *   revision: number}} PassageHit `similarity` is the cosine between the passage and the question; it is missing if the
+ *   answer is not `semantic`, or if the node is of version 0.8
  */
 
 /**
@@ -2046,6 +2050,8 @@ function updatesIn(method, path, body) {
  * @typedef {object} Embedding how the cluster splits documents into passages and embeds them
  * @property {string} model the provider's name for the embedding model
  * @property {string[]} fields the paths of the texts; each leads to a string or to an array of strings
+ * @property {string} [title_field] the path of a title whose first 200 bytes precede each passage, for the model and
+ *   for the words
  * @property {string[]} [filter_fields] the fields that the filter of a question and the rules of a token may use
  * @property {number} [dimensions] asks the provider for vectors of this length
  * @property {number} [passage_bytes] the maximum size of a passage; 1,000 by default
@@ -2056,8 +2062,9 @@ function updatesIn(method, path, body) {
 
 /**
  * @typedef {Embedding & {passages: number, queued: number, failed: number, failures?: {id: string, error: string}[],
- *   error?: string}} EmbeddingProgress `queued` counts the documents that wait, and `failed` counts the passages and
- *   documents that were set aside
+ *   error?: string, held?: boolean}} EmbeddingProgress `queued` counts the documents that wait, and `failed` counts the
+ *   passages and documents that were set aside. `held` is true if the cluster does not switch to this setting, because
+ *   answers would be lost; `error` says why
  */
 
 /**
@@ -2074,7 +2081,7 @@ const MAX_STATUS_PAUSE = 500;
 const sendEmbed = (db, method, target, call) =>
   explainMissingRoute(db.call(method, target, call), 'embed documents');
 
-/** Repeats the request for the status at `target` until it is ready, or until the wait is over.
+/** Repeats the request for the status at `target` until it is ready, a switch is held, or the wait is over.
  *  @type {(client: KissVDB, target: string, options: Wait) => Promise<EmbeddingStatus>} */
 async function waitUntilEmbedded(client, target, options) {
   const { signal, deadline } = waitOptions(options, {});
@@ -2084,6 +2091,7 @@ async function waitUntilEmbedded(client, target, options) {
   const query = { consistency: 'local', min_offset: db.offset };
   for (let pause = MIN_STATUS_PAUSE; ; pause = Math.min(2 * pause, MAX_STATUS_PAUSE)) {
     const status = await sendEmbed(db, 'GET', target, { query });
+    if (status.next?.held) throw new KissVDBError({ error: 'switch_held', message: status.next.error });
     const left = deadline - performance.now();
     if (status.ready || left <= 0) return status;
     await sleep(Math.min(pause, left), signal);
@@ -2367,7 +2375,8 @@ export class Documents {
   async embedding() { return orUndefined(sendEmbed(this.db, 'GET', path`/v1/embed/${this.name}`)); }
 
   /** Waits until no switch is pending, and the changes from before the call are embedded or set aside. An outage of
-   *  the provider does not end the wait. After `wait_ms`, the result is a status that is not `ready`.
+   *  the provider does not end the wait, but a held switch makes it fail with `switch_held`. After `wait_ms`, the
+   *  result is a status that is not `ready`.
    *  @type {(options?: Wait) => Promise<EmbeddingStatus>} */
   async waitForEmbedding(options = {}) { return waitUntilEmbedded(this.db, path`/v1/embed/${this.name}`, options); }
 

@@ -211,7 +211,8 @@ export class Documents {
   async embedding() { return orUndefined(sendEmbed(this.db, 'GET', path`/v1/embed/${this.name}`)); }
 
   /** Waits until no switch is pending, and the changes from before the call are embedded or set aside. An outage of
-   *  the provider does not end the wait. After `wait_ms`, the result is a status that is not `ready`.
+   *  the provider does not end the wait, but a held switch makes it fail with `switch_held`. After `wait_ms`, the
+   *  result is a status that is not `ready`.
    *  @type {(options?: Wait) => Promise<EmbeddingStatus>} */
   async waitForEmbedding(options = {}) { return waitUntilEmbedded(this.db, path`/v1/embed/${this.name}`, options); }
 

@@ -1,7 +1,7 @@
 // Questions to a collection of documents, and the status of its embedding.
 
 import { keepUser } from './credential.js';
-import { explainMissingRoute } from './error.js';
+import { KissVDBError, explainMissingRoute } from './error.js';
 import { sleep, waitOptions } from './wait.js';
 
 /** @typedef {import('./call.js').Call} Call */
@@ -16,11 +16,14 @@ import { sleep, waitOptions } from './wait.js';
  * @property {number} [limit] the maximum number of hits; 5 by default
  * @property {number} [per_document] the maximum number of hits from one document; 1 by default
  * @property {string[]} [fields] the fields to return in `doc`; none by default
+ * @property {string} [language] such as `english`, for stemming and stop words
  */
 
 /**
  * @template [T=any]
- * @typedef {{id: string, field: string, passage: string, score: number, doc?: Partial<T>, revision: number}} PassageHit
+ * @typedef {{id: string, field: string, passage: string, score: number, similarity?: number, doc?: Partial<T>,
+ *   revision: number}} PassageHit `similarity` is the cosine between the passage and the question; it is missing if the
+ *   answer is not `semantic`, or if the node is of version 0.8
  */
 
 /**
@@ -33,6 +36,8 @@ import { sleep, waitOptions } from './wait.js';
  * @typedef {object} Embedding how the cluster splits documents into passages and embeds them
  * @property {string} model the provider's name for the embedding model
  * @property {string[]} fields the paths of the texts; each leads to a string or to an array of strings
+ * @property {string} [title_field] the path of a title whose first 200 bytes precede each passage, for the model and
+ *   for the words
  * @property {string[]} [filter_fields] the fields that the filter of a question and the rules of a token may use
  * @property {number} [dimensions] asks the provider for vectors of this length
  * @property {number} [passage_bytes] the maximum size of a passage; 1,000 by default
@@ -43,8 +48,9 @@ import { sleep, waitOptions } from './wait.js';
 
 /**
  * @typedef {Embedding & {passages: number, queued: number, failed: number, failures?: {id: string, error: string}[],
- *   error?: string}} EmbeddingProgress `queued` counts the documents that wait, and `failed` counts the passages and
- *   documents that were set aside
+ *   error?: string, held?: boolean}} EmbeddingProgress `queued` counts the documents that wait, and `failed` counts the
+ *   passages and documents that were set aside. `held` is true if the cluster does not switch to this setting, because
+ *   answers would be lost; `error` says why
  */
 
 /**
@@ -61,7 +67,7 @@ const MAX_STATUS_PAUSE = 500;
 export const sendEmbed = (db, method, target, call) =>
   explainMissingRoute(db.call(method, target, call), 'embed documents');
 
-/** Repeats the request for the status at `target` until it is ready, or until the wait is over.
+/** Repeats the request for the status at `target` until it is ready, a switch is held, or the wait is over.
  *  @type {(client: KissVDB, target: string, options: Wait) => Promise<EmbeddingStatus>} */
 export async function waitUntilEmbedded(client, target, options) {
   const { signal, deadline } = waitOptions(options, {});
@@ -71,6 +77,7 @@ export async function waitUntilEmbedded(client, target, options) {
   const query = { consistency: 'local', min_offset: db.offset };
   for (let pause = MIN_STATUS_PAUSE; ; pause = Math.min(2 * pause, MAX_STATUS_PAUSE)) {
     const status = await sendEmbed(db, 'GET', target, { query });
+    if (status.next?.held) throw new KissVDBError({ error: 'switch_held', message: status.next.error });
     const left = deadline - performance.now();
     if (status.ready || left <= 0) return status;
     await sleep(Math.min(pause, left), signal);

@@ -6,8 +6,8 @@
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable'
  *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
- *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described
- *   in docs/HTTP.md
+ *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost' | 'switch_held'} Code
+ *   as described in docs/HTTP.md
  */
 
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
@@ -19,6 +19,7 @@
  * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
  *   with the same key to learn the outcome. After any other error, a write has not taken effect.
  * - `locked`, `lock_lost`, `claim_lost`: see `KissVDB.lock`, Lock and Job.
+ * - `switch_held`: see `Documents.waitForEmbedding`.
  */
 export class KissVDBError extends Error {
   /**

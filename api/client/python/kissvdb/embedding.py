@@ -10,7 +10,7 @@ from typing import Any, Dict, List, Optional
 
 from .call import Call
 from .core import Core
-from .errors import explain_missing_route
+from .errors import explain_missing_route, new_error
 from .options import Options
 from .request import Request
 
@@ -27,6 +27,9 @@ class PassageHit:
     score: float
     revision: int  #: the revision of the document
     doc: Any = None  #: the requested fields of the document, if any
+    #: The cosine between the passage and the question. It is None if the answer is not `semantic`,
+    #: or if the node is of version 0.8.
+    similarity: Optional[float] = None
 
 
 @dataclass(frozen=True)
@@ -67,6 +70,10 @@ class EmbeddingStatus:
     #: Whether no switch is pending, and every change that the client has seen is embedded or set
     #: aside.
     ready: bool = False
+    title_field: Optional[str] = None
+    #: Whether the cluster does not switch to this setting, because answers would be lost. `error`
+    #: says why.
+    held: bool = False
 
 
 def _known(cls: Any, data: Dict[str, Any]) -> Dict[str, Any]:
@@ -95,7 +102,7 @@ async def send_embed(core: Core, options: Options, request: Request) -> Any:
 async def wait_until_ready(
     core: Core, options: Options, request: Request, timeout: Optional[float]
 ) -> EmbeddingStatus:
-    """Repeat a request for the status until it is ready, or until the timeout has elapsed."""
+    """Repeat a request for the status until it is ready, a switch is held, or time runs out."""
     deadline = math.inf if timeout is None else time.monotonic() + timeout
     options = options.keep_user()
     await send_embed(core, options, request)
@@ -105,6 +112,8 @@ async def wait_until_ready(
     pause = MIN_PAUSE
     while True:
         status = read_status(await send_embed(core, options, request))
+        if status.next and status.next.held:
+            raise new_error("switch_held", status.next.error or "")
         left = deadline - time.monotonic()
         if status.ready or left <= 0:
             return status

@@ -44,7 +44,7 @@ class Conflict(Error):
     """The data is not as expected, the name or id is in use, or the SQL transaction is over.
 
     A transaction that has ended, or whose reads are outdated, can be run again. The client itself
-    raises this error with the codes `locked`, `lock_lost` and `claim_lost`.
+    raises this error with the codes `locked`, `lock_lost`, `claim_lost` and `switch_held`.
     """
 
 
@@ -78,6 +78,7 @@ _CLASSES: Dict[str, Type[Error]] = {
     "out_of_range": Conflict,
     "wrong_type": Conflict,
     "transaction_ended": Conflict,
+    "switch_held": Conflict,
     "SQLITE_BUSY_SNAPSHOT": Conflict,
     "request_timeout": Unavailable,
     "no_leader": Unavailable,

@@ -262,14 +262,21 @@ class AsyncDocuments(AsyncCaller):
         limit: int = 5,
         per_document: int = 1,
         fields: Optional[Sequence[str]] = None,
+        language: Optional[str] = None,
     ) -> Answer:
         """Return the passages that best match a question, by meaning and by words.
 
         It raises NotFound unless the collection has a setting from `set_embedding`. The filter may
         use only $id and the setting's `filter_fields`. A hit has a `doc` only if `fields` is given.
+        `language`, such as "english", selects the rules for stemming and stop words.
         """
         query = omit_none(
-            text=text, filter=filter, limit=limit, per_document=per_document, fields=fields
+            text=text,
+            filter=filter,
+            limit=limit,
+            per_document=per_document,
+            fields=fields,
+            language=language,
         )
         at = path("doc", self._name, "ask")
         return read_answer(await self._do(read_request(at, encode(query))))
@@ -285,6 +292,7 @@ class AsyncDocuments(AsyncCaller):
         max_passages: Optional[int] = None,
         passage_prefix: Optional[str] = None,
         question_prefix: Optional[str] = None,
+        title_field: Optional[str] = None,
     ) -> EmbeddingStatus:
         """Make the cluster embed the texts in `fields` in the background, and follow their changes.
 
@@ -300,6 +308,7 @@ class AsyncDocuments(AsyncCaller):
             max_passages=max_passages,
             passage_prefix=passage_prefix,
             question_prefix=question_prefix,
+            title_field=title_field,
         )
         request = write_request("PUT", path("embed", self._name), encode(setting))
         return read_status(await self._send_embed(request))
@@ -311,8 +320,8 @@ class AsyncDocuments(AsyncCaller):
     async def wait_for_embedding(self, timeout: Optional[float] = None) -> EmbeddingStatus:
         """Wait until no switch is pending, and all earlier changes are embedded or set aside.
 
-        An outage of the provider does not end the wait. After `timeout` seconds, the result is a
-        status that is not `ready`.
+        An outage of the provider does not end the wait, but a held switch raises Conflict with the
+        code `switch_held`. After `timeout` seconds, the result is a status that is not `ready`.
         """
         request = read_request(path("embed", self._name))
         return await self._run(wait_until_ready(self._core, self._options, request, timeout))
