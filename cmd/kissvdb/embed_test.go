@@ -10,20 +10,26 @@ import (
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 )
 
-func TestEmbedAndAsk(t *testing.T) {
-	t.Parallel()
-	provider := embeddingtest.New(64)
+// serveWithProvider starts a node and its provider. The function run runs a command, and checks that each stream
+// contains a text. Progress may be printed too, depending on the machine's speed.
+func serveWithProvider(t *testing.T) (provider *embeddingtest.Provider, run func(command string, code int, stdout, stderr string)) {
+	t.Helper()
+	provider = embeddingtest.New(64)
 	server := httptest.NewServer(provider)
 	t.Cleanup(server.Close)
 	_, port := serveOnFreePort(t, "--logs", "error", "--embed-url", server.URL)
-	// run checks that each stream contains a text. Progress may be printed too, depending on the machine's speed.
-	run := func(command string, wantCode int, wantOut, wantErr string) {
+	return provider, func(command string, wantCode int, wantOut, wantErr string) {
 		t.Helper()
 		stdout, stderr, code := runOnce(append(strings.Fields(command), "--port", port)...)
 		if code != wantCode || !strings.Contains(stdout, wantOut) || !strings.Contains(stderr, wantErr) {
 			t.Errorf("%s: exit %d\n%s%s", command, code, stdout, stderr)
 		}
 	}
+}
+
+func TestEmbedAndAsk(t *testing.T) {
+	t.Parallel()
+	provider, run := serveWithProvider(t)
 	run(`doc put faq pumps {"body":"filter\u001b-4711","tenant":"a"}`, exitOK, "", "")
 	run(`doc put faq rats {"body":"poison","tenant":"b"}`, exitOK, "", "")
 	for _, command := range []string{"doc ask faq filter", "embed status faq --wait", "embed retry faq"} {
@@ -52,6 +58,30 @@ func TestEmbedAndAsk(t *testing.T) {
 	run("embed drop faq", exitOK, "the embedding of faq: deleted\n", "")
 	run("embed drop faq", exitNotFound, "", "nothing to delete")
 	run("doc find faq --count", exitOK, "2\n", "")
+}
+
+func TestAskWithTitleAndLanguage(t *testing.T) {
+	t.Parallel()
+	provider, run := serveWithProvider(t)
+	run(`doc put faq doors {"body":"close"}`, exitOK, "", "")
+	run(`doc put faq pumps {"title":"Pumps","body":"rinse"}`, exitOK, "", "")
+	run("embed set faq --model small --fields body --title-field titel", exitOK, "", "--title-field: no document of faq has the field titel")
+	run("embed set faq --model small --fields body --title-field title --wait", exitOK, "with 2 passages", "")
+	run("doc ask faq close --limit 1 -o table", exitOK, "1.000       body", "")
+	run("doc ask faq close --limit 1 -o json", exitOK, `"similarity":`, "")
+	// Without the provider, only the stem of the title can match.
+	provider.Fail(embeddingtest.Faults{Status: http.StatusNotFound})
+	run("doc ask faq pumping --language english", exitOK, "pumps\t", "")
+}
+
+func TestEmbedWarnsWithoutText(t *testing.T) {
+	t.Parallel()
+	_, run := serveWithProvider(t)
+	run(`doc put faq pumps {"title":"Pumps","body":{"en":"rinse"}}`, exitOK, "", "")
+	for _, flags := range []string{"", "--wait", "--title-field title --wait"} {
+		run("embed set faq --model small --fields body "+flags, exitOK, "faq: ", "warning: no document has text in the fields body")
+		run("embed drop faq", exitOK, "", "")
+	}
 }
 
 func TestChangesLeaveOutBookkeeping(t *testing.T) {

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 type AskDocuments struct {
 	Collection  string   `arg:"" help:"Name of the collection."`
 	Text        []string `arg:"" help:"The question. With -, the standard input."`
+	Language    string   `placeholder:"LANGUAGE" help:"Find other forms of the words, and ignore stop words: english, spanish and others."`
 	Filter      string   `placeholder:"JSON" help:"Only search documents that match. It may use $$id and the --filter-fields of embed set."`
 	Fields      []string `placeholder:"FIELD" help:"Fields of the documents to print too."`
 	Limit       int64    `min:"1" max:"100" default:"5" help:"How many passages to print."`
@@ -24,7 +26,7 @@ type AskDocuments struct {
 // Help returns the long text of --help.
 func (*AskDocuments) Help() string {
 	return "Ranks passages by meaning and by words. The collection needs a setting from kissvdb embed set. Example:\n\n" +
-		`  kissvdb doc ask articles 'How do I clean the pump?' --filter '{"tenant":"acme"}'`
+		`  kissvdb doc ask articles 'How do I clean the pump?' --language english --per-document 3`
 }
 
 // Run asks the question and prints the hits.
@@ -39,6 +41,7 @@ func (c *AskDocuments) Run(ctx context.Context, s *Session) error {
 	}
 	answer, err := s.Documents(c.Collection).Ask(ctx, client.Question{
 		Text: string(text), Filter: filter, Limit: int(c.Limit), PerDocument: int(c.PerDocument), Fields: c.Fields,
+		Language: c.Language,
 	})
 	if err != nil {
 		return err
@@ -52,6 +55,8 @@ func (c *AskDocuments) Run(ctx context.Context, s *Session) error {
 	return c.print(s.Out, answer)
 }
 
+// print prints the hits. Among the formats with columns, only the table has the similarity, because scripts rely on
+// the column positions of the others.
 func (c *AskDocuments) print(out *results.Printer, answer client.Answer) error {
 	switch {
 	case out.Format == results.JSON:
@@ -63,9 +68,16 @@ func (c *AskDocuments) print(out *results.Printer, answer client.Answer) error {
 	if c.Fields != nil {
 		columns = append(columns, "DOCUMENT")
 	}
+	const similarityColumn = 2
+	if out.Tabular() {
+		columns = slices.Insert(columns, similarityColumn, "SIMILARITY")
+	}
 	rows := out.Rows(columns...)
 	for _, hit := range answer.Hits {
 		cells := []string{hit.ID, strconv.FormatFloat(hit.Score, 'f', 3, 64), hit.Field, hit.Passage, string(hit.Doc)}
+		if out.Tabular() {
+			cells = slices.Insert(cells, similarityColumn, formatSimilarity(hit.Similarity))
+		}
 		if err := rows.Add(hit, cells[:len(columns)]...); err != nil {
 			return err
 		}
@@ -76,7 +88,11 @@ func (c *AskDocuments) print(out *results.Printer, answer client.Answer) error {
 // printPassages prints each hit as a paragraph, because a table on a terminal would cut off most of its passage.
 func printPassages(out *results.Printer, hits []client.PassageHit) error {
 	for _, hit := range hits {
-		heading := fmt.Sprintf("%s (%s, score %.3f) %s", hit.ID, hit.Field, hit.Score, hit.Doc)
+		facts := fmt.Sprintf("%s, score %.3f", hit.Field, hit.Score)
+		if hit.Similarity != nil {
+			facts += ", similarity " + formatSimilarity(hit.Similarity)
+		}
+		heading := fmt.Sprintf("%s (%s) %s", hit.ID, facts, hit.Doc)
 		passage := strings.Join(strings.Fields(hit.Passage), " ")
 		_, err := fmt.Fprintf(out.Out, "%s\n  %s\n\n", results.Printable(heading), results.Printable(passage))
 		if err != nil {
@@ -84,6 +100,13 @@ func printPassages(out *results.Printer, hits []client.PassageHit) error {
 		}
 	}
 	return nil
+}
+
+func formatSimilarity(similarity *float64) string {
+	if similarity == nil {
+		return ""
+	}
+	return strconv.FormatFloat(*similarity, 'f', 3, 64)
 }
 
 // noteUnembedded prints a note if the embedding of collection is incomplete, or has produced no passage.

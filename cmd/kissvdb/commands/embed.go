@@ -15,13 +15,14 @@ import (
 // Embedded holds the arguments of the commands that print the status of a collection's embedding.
 type Embedded struct {
 	Collection string `arg:"" help:"Name of the collection of documents."`
-	Wait       bool   `help:"Show the progress until all earlier changes are embedded or set aside."`
+	Wait       bool   `help:"Show the progress until all earlier changes are embedded or set aside. Fail if a switch is held."`
 }
 
 // SetEmbedding sets how a collection of documents is embedded.
 type SetEmbedding struct {
 	Model          string   `required:"" placeholder:"NAME" help:"The provider's name for the embedding model."`
 	Fields         []string `required:"" placeholder:"FIELD" help:"Fields that hold the texts."`
+	TitleField     string   `placeholder:"FIELD" help:"Field with a title that precedes each passage, for the model and for the words."`
 	FilterFields   []string `placeholder:"FIELD" help:"Fields that the filters of questions and the rules of tokens may use."`
 	Dimensions     int64    `min:"0" max:"65536" default:"0" help:"How many numbers each vector has; 0 = the model's default."`
 	PassageBytes   int64    `min:"1" max:"1000000000" default:"1000" help:"Maximum size of a passage."`
@@ -35,24 +36,49 @@ type SetEmbedding struct {
 func (*SetEmbedding) Help() string {
 	return "The nodes send the texts to the provider at their EMBED_URL, and follow every change of the documents. " +
 		"An earlier setting is replaced as a whole, once all passages are embedded again. Example:\n\n" +
-		"  kissvdb embed set articles --model nomic-embed-text --fields title,body --filter-fields tenant --wait"
+		"  kissvdb embed set articles --model nomic-embed-text --fields text --title-field title --wait"
 }
 
 // Run stores the setting.
 func (c *SetEmbedding) Run(ctx context.Context, s *Session) error {
 	status, err := s.Documents(c.Collection).SetEmbedding(ctx, client.Embedding{
-		Model: c.Model, Fields: c.Fields, FilterFields: c.FilterFields,
+		Model: c.Model, Fields: c.Fields, TitleField: c.TitleField, FilterFields: c.FilterFields,
 		Dimensions: int(c.Dimensions), PassageBytes: int(c.PassageBytes), MaxPassages: int(c.MaxPassages),
 		PassagePrefix: c.PassagePrefix, QuestionPrefix: c.QuestionPrefix,
 	})
 	if err != nil {
 		return err
 	}
-	if empty := s.explainNoMatch(ctx, c.Collection, nil); !empty {
-		s.noteUnknownFields(ctx, c.Collection, "--fields", c.Fields)
-		s.noteUnknownFields(ctx, c.Collection, "--filter-fields", c.FilterFields)
+	if empty := s.explainNoMatch(ctx, c.Collection, nil); empty {
+		return c.report(ctx, s, &status)
 	}
-	return c.report(ctx, s, status)
+	s.noteUnknownFields(ctx, c.Collection, "--fields", c.Fields)
+	if c.TitleField != "" {
+		s.noteUnknownFields(ctx, c.Collection, "--title-field", []string{c.TitleField})
+	}
+	s.noteUnknownFields(ctx, c.Collection, "--filter-fields", c.FilterFields)
+	if err := c.report(ctx, s, &status); err != nil {
+		return err
+	}
+	if c.findsNoText(ctx, s, &status) {
+		fmt.Fprintf(s.Stderr, "warning: no document has text in the fields %s\n", strings.Join(c.Fields, ", "))
+	}
+	return nil
+}
+
+// findsNoText reports whether no document has text in the fields. The status alone cannot tell while documents are
+// queued, or if their titles serve as passages.
+func (c *SetEmbedding) findsNoText(ctx context.Context, s *Session, status *client.EmbeddingStatus) bool {
+	if status.Ready && c.TitleField == "" {
+		return status.Passages+status.Failed == 0
+	}
+	isText := client.Filter{"$gt": ""}
+	var ways []client.Filter
+	for _, field := range c.Fields {
+		ways = append(ways, client.Filter{field: isText}, client.Filter{field: client.Filter{"$elemMatch": isText}})
+	}
+	found, err := s.anyMatch(ctx, c.Collection, client.Filter{"$or": ways})
+	return !found && err == nil // The warning is optional, so an error only suppresses it.
 }
 
 // ShowEmbedding prints the progress of a collection's embedding.
@@ -72,7 +98,7 @@ func (c *ShowEmbedding) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return c.report(ctx, s, status)
+	return c.report(ctx, s, &status)
 }
 
 // RetryEmbedding queues the passages and documents that were set aside again.
@@ -87,7 +113,7 @@ func (c *RetryEmbedding) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return c.report(ctx, s, status)
+	return c.report(ctx, s, &status)
 }
 
 // DropEmbedding deletes the setting and the passages of a collection.
@@ -106,14 +132,14 @@ func (c *DropEmbedding) Run(ctx context.Context, s *Session) error {
 	return s.printDeleted(deleted, err, "the embedding of "+c.Collection)
 }
 
-// report prints the status, after waiting for the embedding if the user has asked for that.
-func (c *Embedded) report(ctx context.Context, s *Session, status client.EmbeddingStatus) (err error) {
+// report prints the status. If the user has asked to wait, it first waits for the embedding and updates the status.
+func (c *Embedded) report(ctx context.Context, s *Session, status *client.EmbeddingStatus) (err error) {
 	if c.Wait {
-		if status, err = c.wait(ctx, s); err != nil {
+		if *status, err = c.wait(ctx, s); err != nil && !errors.Is(err, client.ErrSwitchHeld) {
 			return err
 		}
 	}
-	if err := s.Out.Note(status, "%s", describeStatus(c.Collection, status)); err != nil {
+	if err := s.Out.Note(status, "%s", describeStatus(c.Collection, *status)); err != nil {
 		return err
 	}
 	failures := status.Failures
@@ -123,6 +149,13 @@ func (c *Embedded) report(ctx context.Context, s *Session, status client.Embeddi
 	for _, failure := range failures {
 		fmt.Fprintf(s.Stderr, "warning: set aside in %q: %s\n", failure.ID, results.Printable(failure.Error))
 	}
+	if status.Next == nil || !status.Next.Held {
+		return nil
+	}
+	if c.Wait {
+		return errors.New(results.Printable(status.Next.Error))
+	}
+	fmt.Fprintf(s.Stderr, "warning: %s\n", results.Printable(status.Next.Error))
 	return nil
 }
 
@@ -146,6 +179,8 @@ func describeStatus(collection string, status client.EmbeddingStatus) string {
 	state := "in progress"
 	if status.Ready {
 		state = "ready"
+	} else if status.Next != nil && status.Next.Held {
+		state = "switch held"
 	}
 	parts := []string{collection + ": " + state, describeProgress(&status.EmbeddingProgress)}
 	if status.Next != nil {
@@ -157,8 +192,9 @@ func describeStatus(collection string, status client.EmbeddingStatus) string {
 func describeProgress(p *client.EmbeddingProgress) string {
 	text := fmt.Sprintf("%s with %s, %d queued, %d failed",
 		p.Model, results.Count(p.Passages, "passage"), p.Queued, p.Failed)
-	// While nothing waits, the last error is one of the failures, which are printed separately.
-	if p.Error != "" && (p.Queued > 0 || p.Failed == 0) {
+	// While nothing waits, the last error is one of the failures, which are printed separately. So is the reason
+	// for which a switch is held.
+	if p.Error != "" && !p.Held && (p.Queued > 0 || p.Failed == 0) {
 		text += " (last error: " + p.Error + ")"
 	}
 	return text
