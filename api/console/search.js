@@ -34,6 +34,22 @@ export function syntaxCheckbox(page, onchange) {
 }
 
 /**
+ * Creates the menu that chooses the `language` of a search or a question.
+ * @param {import('./console.js').Page} page
+ * @param {string} name the parameter of the URL that holds the choice
+ * @param {string} none the label of the option without a language
+ * @param {() => void} onchange
+ */
+export function languageMenu(page, name, none, onchange) {
+  const names = new Intl.DisplayNames(language, { type: 'language' });
+  const options = Object.entries(LANGUAGES).map(([value, code]) => h('option', { value }, names.of(code)));
+  const select = h('select', { name, 'aria-label': t('Language'), onchange },
+    h('option', { value: '' }, none), ...options.sort((a, b) => a.text.localeCompare(b.text, language)));
+  select.value = page.params.get(name) ?? '';
+  return select;
+}
+
+/**
  * Creates the search box of a collection of documents, and its facets. Their state is in the URL.
  * @param {import('./console.js').Page} page
  * @param {string} collection
@@ -65,11 +81,7 @@ export function searchBox(page, collection, sample, count, changed) {
   const fields = input(t('Facets: brand, tags'), {
     name: 'facets', value: page.params.get('facets') ?? '', onchange: update,
   });
-  const names = new Intl.DisplayNames(language, { type: 'language' });
-  const options = Object.entries(LANGUAGES).map(([value, code]) => h('option', { value }, names.of(code)));
-  const select = h('select', { name: 'language', 'aria-label': t('Language'), onchange: update },
-    h('option', { value: '' }, t('Exact words')), ...options.sort((a, b) => a.text.localeCompare(b.text, language)));
-  select.value = page.params.get('language') ?? '';
+  const select = languageMenu(page, 'language', t('Exact words'), update);
   const facets = h('div', { class: 'facets', tabindex: -1 });
 
   const active = () => !!(text.value.trim() || fields.value.trim() || chosen.length);

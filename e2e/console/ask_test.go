@@ -51,3 +51,31 @@ func TestConsoleQuestions(t *testing.T) {
 	p.Expect("document.querySelector('.question').checkVisibility()", "false")
 	p.check(c.Nodes())
 }
+
+// TestConsolePassages checks the passages of a long document, and the language of a question.
+func TestConsolePassages(t *testing.T) {
+	t.Parallel()
+	provider, url := harness.ServeProvider(t, 64)
+	c := harness.StartProcesses(t, 1, "--embed-url", url)
+	node := c.Nodes()[0]
+	p := console{browser.Start(t).Open(node.URL + "/"), node}
+	p.put("doc:faq:pumps", `{"body":"Rinse the filter.\n\nDry the filter.\n\nTest the filter.\n\nFit the filter."}`)
+	p.put("doc:faq:lifts", `{"body":"Close the door."}`)
+	node.Run("embed", "set", "faq", "--model", "small", "--fields", "body", "--passage-bytes", "20", "--wait",
+		"--endpoints", node.URL)
+	p.WaitForText(".role", "leader")
+
+	p.open("documents?collection=faq&question=Rinse+the+filter.")
+	p.WaitForText(".rows tr:first-child .answer", "Similarity 1.00")
+	p.Expect(names, "pumps,lifts")
+	p.Expect("document.querySelectorAll('.rows tr:first-child .passage').length", "3")
+
+	// Without the provider, only the stem of the word can match.
+	provider.Fail(embeddingtest.Faults{Status: http.StatusInternalServerError})
+	p.open("documents?collection=faq&question=closings")
+	p.WaitForText(".count", "Passages: 0")
+	p.Eval("{ const menu = document.querySelector('.question select'); menu.value = 'english'; menu.dispatchEvent(new Event('change')); }")
+	p.WaitForText(".rows .passage", "Close the door.")
+	p.Expect("document.querySelectorAll('.answer small').length", "0")
+	p.check(c.Nodes())
+}

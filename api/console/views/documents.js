@@ -7,7 +7,7 @@ import { find } from '../find.js';
 import { COLLECTION } from '../grants.js';
 import { summary } from '../hit.js';
 import { isObject } from '../json.js';
-import { questionBox } from '../question.js';
+import { passageList, questionBox } from '../question.js';
 import { Sample } from '../sample.js';
 import { searchBox } from '../search.js';
 import { session } from '../session.js';
@@ -78,7 +78,7 @@ export async function documents(page) {
     },
     row: (/** @type {any} */ hit) => {
       listed.set(hit.id, hit);
-      const match = hit.passage ? h('div', { class: 'passage' }, hit.passage) : box.hasText() && summary(hit);
+      const match = hit.passages ? passageList(hit.passages) : box.hasText() && summary(hit);
       return { name: hit.id, cells: [match], fields: fieldsOf(hit.doc) };
     },
     empty: () => (narrowed() ? noMatch(name, filter.current()) : introduction(page, name)),
