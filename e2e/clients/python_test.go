@@ -34,7 +34,6 @@ func TestNumPy(t *testing.T) {
 func runUnittest(t *testing.T, nodes int, python string, modules ...string) {
 	cluster := clienttest.Start(t, nodes, clienttest.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
-		API:  withProvider(t),
 	})
 	cmd := exec.CommandContext(t.Context(), python, append([]string{"-W", "ignore", "-m", "unittest"}, modules...)...)
 	cmd.Dir = clientDir + "python"
