@@ -84,6 +84,18 @@ func TestEmbedWarnsWithoutText(t *testing.T) {
 	}
 }
 
+func TestEmbedHeldSwitch(t *testing.T) {
+	t.Parallel()
+	_, run := serveWithProvider(t)
+	run(`doc put faq pumps {"body":"rinse"}`, exitOK, "", "")
+	run("embed set faq --model small --fields body --wait", exitOK, "faq: ready", "")
+	const held = "faq: switch held; small with 1 passage, 0 queued, 0 failed; switching to small with 0 passages, 0 queued, 0 failed\n"
+	run("embed set faq --model small --fields bdy --wait", exitError, held, "embed drop")
+	run("embed status faq --wait -o json", exitError, `"held":true`, "embed drop")
+	run("embed status faq", exitOK, held, "embed drop")
+	run("embed set faq --model small --fields body --wait", exitOK, "faq: ready", "")
+}
+
 func TestChangesLeaveOutBookkeeping(t *testing.T) {
 	t.Parallel()
 	backups := t.TempDir()

@@ -79,3 +79,20 @@ func TestConsolePassages(t *testing.T) {
 	p.Expect("document.querySelectorAll('.answer small').length", "0")
 	p.check(c.Nodes())
 }
+
+func TestConsoleHeldSwitch(t *testing.T) {
+	t.Parallel()
+	_, url := harness.ServeProvider(t, 64)
+	c := harness.StartProcesses(t, 1, "--embed-url", url)
+	node := c.Nodes()[0]
+	p := console{browser.Start(t).Open(node.URL + "/"), node}
+	p.put("doc:faq:lifts", `{"body":"Close the door."}`)
+	node.Run("embed", "set", "faq", "--model", "small", "--fields", "body", "--wait", "--endpoints", node.URL)
+	node.Run("embed", "set", "faq", "--model", "small", "--fields", "bdy", "--endpoints", node.URL)
+	p.WaitForText(".role", "leader")
+
+	p.open("documents?collection=faq")
+	p.WaitForText(".embedding", "The switch to small is held")
+	p.WaitForText(".embedding .caution", "embed drop")
+	p.check(c.Nodes())
+}
