@@ -36,14 +36,14 @@ func documentResult(doc client.Document) result {
 
 func (s *Server) find(ctx context.Context, a *arguments) (result, error) {
 	switch {
-	case (a.Collection == "") == (a.Prefix == nil):
-		return nil, errArguments("give either collection or prefix")
-	case a.Prefix == nil:
+	case a.Collection != "" && a.Prefix == "":
 		return s.findDocuments(ctx, a)
+	case a.Collection != "" || a.Prefix == "" && a.blank["prefix"] == nil:
+		return nil, errArguments("give either collection or prefix")
 	case a.Filter != nil || a.Sort != nil || a.Fields != nil:
 		return nil, errArguments("filter, sort and fields need a collection")
 	}
-	return page(a, "keys", s.keys(ctx, *a.Prefix), keyResult)
+	return page(a, "keys", s.keys(ctx, a.Prefix), keyResult)
 }
 
 // keys yields the keys with a prefix, except for the nodes' own keys, of which each embedded document has one.
@@ -131,7 +131,7 @@ func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
 
 // query stops reading rows once the result is full. The node refuses a statement that writes.
 func (s *Server) query(ctx context.Context, a *arguments) (result, error) {
-	cursor, err := s.Client.QueryCursor(ctx, a.SQL, a.params()...)
+	cursor, err := s.Client.QueryCursor(ctx, a.SQL, a.Params...)
 	if err != nil {
 		return nil, err
 	}

@@ -4,16 +4,18 @@
 //	server.go      the protocol, and the path of a call
 //	transport.go   the connection, and the end of its input
 //	lines.go       the standard streams, and lines that are not messages
-//	tools.go       the tools and their arguments, as the agent sees them
+//	tools.go       the tools, as the agent sees them
+//	arguments.go   their arguments
+//	types.go       the schema and the decoding of each type of argument
 //	describe.go    the tool describe
 //	read.go        the other tools that read
 //	write.go       the tools that write
 //	result.go      results, and their size limit
+//	errors.go      refusals, and what the agent can do about them
 package mcp
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -86,28 +88,11 @@ func (t *tool) handler(serving context.Context, calls *semaphore.Weighted) sdk.T
 func (t *tool) call(ctx context.Context, calls *semaphore.Weighted, encoded []byte) (result, error) {
 	args, err := t.parse(encoded)
 	if err != nil {
-		return nil, errArguments(err.Error())
+		return nil, err
 	}
 	if err := calls.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	defer calls.Release(1)
 	return t.run(ctx, args)
-}
-
-func errArguments(message string) error {
-	return &client.Error{Code: client.ErrInvalidArgument, Message: message}
-}
-
-// describeError returns err in the form of the errors of the HTTP API.
-func describeError(err error) result {
-	refused, ok := errors.AsType[*client.Error](err)
-	switch {
-	case errors.Is(err, client.ErrUnknownOutcome):
-		const advice = "; the write may have taken effect, so check before you repeat it"
-		return result{"error": client.ErrUnknownOutcome, "message": err.Error() + advice}
-	case ok:
-		return result{"error": refused.Code, "message": refused.Message}
-	}
-	return result{"error": "unreachable", "message": err.Error()}
 }

@@ -87,6 +87,17 @@ func (a agent) call(tool, args string, wanted ...string) string {
 	return text
 }
 
+// embed embeds the field body of a collection, and waits for the passages.
+func (a agent) embed(collection string, setting client.Embedding) {
+	a.t.Helper()
+	setting.Model, setting.Fields = "small", []string{"body"}
+	docs := a.server.Client.Documents(collection)
+	_, err := docs.SetEmbedding(a.t.Context(), setting)
+	must(a.t, err)
+	_, err = docs.WaitForEmbedding(a.t.Context(), nil)
+	must(a.t, err)
+}
+
 func TestTools(t *testing.T) {
 	t.Parallel()
 	a := connect(t, startNode(t), apiKey, true)
@@ -107,11 +118,7 @@ func TestTools(t *testing.T) {
 	a.call("search", `{"collection":"faq","text":"doors","language":"english"}`, `"count":1`, `"id":"2"`)
 	a.call("ask", `{"collection":"faq","text":"door"}`, `"error":"not_found"`)
 	a.call("describe", `{"collection":"faq"}`, `"count":2`, `"embedding":null`, "Rinse")
-	faq := a.server.Client.Documents("faq")
-	_, err := faq.SetEmbedding(t.Context(), client.Embedding{Model: "small", Fields: []string{"body"}})
-	must(t, err)
-	_, err = faq.WaitForEmbedding(t.Context(), nil)
-	must(t, err)
+	a.embed("faq", client.Embedding{})
 	a.call("ask", `{"collection":"faq","text":"door","limit":1,"fields":[]}`, `"passage":"Close the door."`, `"semantic":true`)
 	a.call("describe", `{"collection":"faq"}`, `"model":"small"`)
 	a.call("find", `{"prefix":"_"}`, `{"keys":[]}`)
@@ -143,13 +150,24 @@ func TestInvalidArguments(t *testing.T) {
 		{"query", `{"sql":"SELECT ?","params":7}`, "params"},
 		{"find", `{"collection":"c","where":{"a":1}}`, "where"},
 		{"find", `{"collection":"c","filter":"a=1"}`, "filter"},
-		{"find", `{"collection":"c","limit":0}`, "limit"},
+		{"find", `{"collection":"c","limit":-1}`, "limit must be an integer from 0 to 10000, not -1"},
+		{"find", `{"collection":"c","limit":1.5}`, "limit must be an integer"},
+		{"find", `{"collection":"c","limit":1e999}`, "limit must be an integer"},
+		{"find", `{"collection":"c","sort":"n"}`, "sort must be an array of strings"},
+		{"find", `{"collection":"c","prefix":"a"}`, "collection or prefix"},
+		{"find", `[]`, "must be an object"},
+		{"search", `{"collection":"c","text":null}`, "text must be a string"},
+		{"query", `{"sql":"SELECT ?","params":"[7]"}`, "params must be an array or an object"},
+		{"put", `{"collection":"c","id":"1","doc":"{}"}`, "doc must be an object"},
+		{"put", `{"collection":"c","id":"1","doc":""}`, "an object as doc"},
+		{"put", `{"collection":"c","id":"1","doc":{},"value":{"n":1}}`, "value for a key"},
+		{"put", `{"key":"k","value":"","doc":{"n":1}}`, "value for a key"},
 		{"find", `{"prefix":"","filter":{"a":1}}`, "need a collection"},
 		{"find", `{}`, "collection or prefix"},
 		{"delete", `{"collection":"c"}`, "collection and id"},
 		{"delete", `{"collection":"c","id":"1","key":"k"}`, "either key"},
 		{"put", `{"key":"k"}`, "value"},
-		{"get", `{"` + strings.Repeat("x", 50_000) + `":1}`, `"truncated":true`},
+		{"get", `{"` + strings.Repeat("x", 50_000) + `":1}`, "it takes collection, id, key"},
 	} {
 		a.call(test[0], test[1], `"error":"invalid_argument"`, test[2])
 	}
@@ -262,13 +280,4 @@ func TestPipedRequestsAreAnswered(t *testing.T) {
 	if strings.Count(out.String(), "\n") != 2 || !strings.Contains(out.String(), "[[42]]") {
 		t.Error(out.String())
 	}
-}
-
-func TestNullArgumentsAreAbsent(t *testing.T) {
-	t.Parallel()
-	a := connect(t, startNode(t), apiKey, true)
-	a.call("put", `{"collection":"c","id":"1","doc":{},"key":null,"value":null,"if_revision":null}`, `"revision":1`)
-	a.call("put", `{"collection":null,"id":null,"doc":null,"key":"k","value":null}`, `"revision":1`)
-	a.call("put", `{"collection":"c","id":"1","doc":null}`, `"error":"invalid_argument"`)
-	a.call("find", `{"collection":"c","filter":null,"prefix":null,"limit":null}`, `"count":1`)
 }

@@ -1,29 +1,58 @@
 package mcp
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
 // put keeps the expiry of an existing item, which the agent can neither see nor set.
 func (s *Server) put(ctx context.Context, a *arguments) (result, error) {
-	if err := a.checkItem(); err != nil {
+	content, err := a.content()
+	if err != nil {
 		return nil, err
 	}
 	options := []client.PutOption{client.KeepTTL()}
-	if a.IfRevision != nil {
-		options = append(options, client.IfRevision(*a.IfRevision))
+	// The application may have filled in a 0 as a blank, but to ignore it could overwrite data.
+	onlyCreates := bytes.ContainsRune(a.blank["if_revision"], '0')
+	if a.IfRevision != 0 || onlyCreates {
+		options = append(options, client.IfRevision(a.IfRevision))
 	}
-	switch {
-	case a.Key != "" && a.Value != nil && a.Doc == nil:
-		item, err := s.Client.Put(ctx, a.Key, a.Value, options...)
+	written, err := s.store(ctx, a, content, options)
+	if onlyCreates && errors.Is(err, client.ErrRevisionMismatch) {
+		err = advise(err, "With if_revision 0, put only creates. To replace the item, give the revision that get returns.")
+	}
+	return written, err
+}
+
+// content returns what put stores. A blank is the content if the item needs that argument.
+func (a *arguments) content() (json.RawMessage, error) {
+	if err := a.checkItem(); err != nil {
+		return nil, err
+	}
+	content, blank, other := a.Value, a.blank["value"], a.Doc
+	if a.Key == "" {
+		content, blank, other = a.Doc, a.blank["doc"], a.Value
+	}
+	if content == nil {
+		content = blank
+	}
+	if content == nil || other != nil || a.Key == "" && content[0] != '{' {
+		return nil, errArguments("give value for a key, or an object as doc for a document")
+	}
+	return content, nil
+}
+
+func (s *Server) store(ctx context.Context, a *arguments, content json.RawMessage, options []client.PutOption) (result, error) {
+	if a.Key != "" {
+		item, err := s.Client.Put(ctx, a.Key, content, options...)
 		return result{"key": a.Key, "revision": item.Revision}, err
-	case a.Key == "" && (a.Value == nil || string(a.Value) == "null") && a.Doc != nil:
-		doc, err := s.Client.Documents(a.Collection).Put(ctx, a.ID, *a.Doc, options...)
-		return result{"id": a.ID, "revision": doc.Revision}, err
 	}
-	return nil, errArguments("give value for a key, or doc for a document")
+	doc, err := s.Client.Documents(a.Collection).Put(ctx, a.ID, content, options...)
+	return result{"id": a.ID, "revision": doc.Revision}, err
 }
 
 func (s *Server) delete(ctx context.Context, a *arguments) (result, error) {
@@ -31,8 +60,8 @@ func (s *Server) delete(ctx context.Context, a *arguments) (result, error) {
 		return nil, err
 	}
 	var options []client.DeleteOption
-	if a.IfRevision != nil {
-		options = append(options, client.IfRevision(*a.IfRevision))
+	if a.IfRevision != 0 {
+		options = append(options, client.IfRevision(a.IfRevision))
 	}
 	if a.Key != "" {
 		deleted, err := s.Client.Delete(ctx, a.Key, options...)
@@ -43,7 +72,7 @@ func (s *Server) delete(ctx context.Context, a *arguments) (result, error) {
 }
 
 func (s *Server) execute(ctx context.Context, a *arguments) (result, error) {
-	done, err := s.Client.Arrays().Exec(ctx, a.SQL, a.params()...)
+	done, err := s.Client.Arrays().Exec(ctx, a.SQL, a.Params...)
 	if err != nil {
 		return nil, err
 	}
