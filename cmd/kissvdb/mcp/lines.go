@@ -17,8 +17,9 @@ import (
 // lines joins two streams that have a message on each line. It answers invalid lines itself, as JSON-RPC requires,
 // because the SDK would end the session at the first of them.
 type lines struct {
-	in     *bufio.Scanner
-	unread bytes.Buffer // the rest of the last valid line
+	in      *bufio.Scanner
+	unread  bytes.Buffer // the rest of the last valid line
+	batched sync.Map     // holds the ids of the requests that have come in a batch, until the connection has read them
 
 	writing sync.Mutex
 	out     io.Writer
@@ -52,8 +53,20 @@ func (l *lines) receive(line []byte) error {
 	case slices.ContainsFunc(messagesIn(line), isMalformed):
 		return l.refuse(jsonrpc.CodeInvalidRequest, "the line is not a message of JSON-RPC 2.0")
 	}
+	if line[0] == '[' {
+		l.rememberBatch(line)
+	}
 	l.unread.Write(line)
 	return l.unread.WriteByte('\n')
+}
+
+func (l *lines) rememberBatch(line []byte) {
+	for _, encoded := range messagesIn(line) {
+		message, _ := jsonrpc.DecodeMessage(encoded) // The caller has checked it.
+		if request, ok := message.(*jsonrpc.Request); ok && request.IsCall() {
+			l.batched.Store(request.ID, true)
+		}
+	}
 }
 
 // messagesIn returns the elements of a batch, or else the line itself.

@@ -2,7 +2,7 @@
 // its key or token confines the agent.
 //
 //	server.go      the protocol, and the path of a call
-//	transport.go   the connection, and the end of its input
+//	transport.go   the connection: canceled requests, and the end of the input
 //	lines.go       the standard streams, and lines that are not messages
 //	tools.go       the tools, as the agent sees them
 //	arguments.go   their arguments

@@ -45,3 +45,28 @@ func TestEndOfInputWaitsForASlowCall(t *testing.T) {
 		}
 	})
 }
+
+func TestCanceledCallIsNotAnswered(t *testing.T) {
+	t.Parallel()
+	server := connect(t, startNode(t), apiKey, false).server
+	const (
+		hello   = `{"jsonrpc":"2.0","id":0,"method":"initialize","params":{"protocolVersion":"2025-03-26"}}`
+		endless = `{"jsonrpc":"2.0","id":ID,"method":"tools/call","params":{"name":"query","arguments":` +
+			`{"sql":"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"}}}`
+		cancel = `{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":ID}}`
+	)
+	serve := func(id string, requests ...string) string {
+		var out strings.Builder
+		in := strings.ReplaceAll(strings.Join(requests, "\n"), "ID", id)
+		must(t, server.Serve(t.Context(), strings.NewReader(in), &out))
+		return out.String()
+	}
+	for _, id := range []string{`7`, `"seven"`} {
+		if got := serve(id, hello, endless, cancel, ping); strings.Contains(got, `"id":`+id) || !strings.Contains(got, `"id":1,`) {
+			t.Errorf("the responses are %s", got)
+		}
+	}
+	if got := serve(`7`, hello, "["+endless+","+ping+"]", cancel); !strings.Contains(got, `"id":1,`) {
+		t.Errorf("the rest of the batch is not answered: %s", got)
+	}
+}
