@@ -3,6 +3,8 @@ package mcp
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -18,18 +20,27 @@ func (s *Server) describe(ctx context.Context, a *arguments) (result, error) {
 	if a.Collection != "" {
 		return s.describeCollection(ctx, a.Collection)
 	}
-	overview := s.describeStatements()
-	for name, part := range map[string]func(context.Context) (any, error){
+	listed := map[string][]any{}
+	for name, list := range map[string]func(context.Context) ([]any, error){
 		"documents": s.documentCollections, "vectors": s.vectorCollections, "tables": s.tables,
 	} {
-		switch content, err := part(ctx); {
+		switch items, err := list(ctx); {
 		case err == nil:
-			overview[name] = content
+			listed[name] = items
 		case !isInaccessible(err):
 			return nil, err
 		}
 	}
-	return overview, nil
+	names := slices.Sorted(maps.Keys(listed))
+	p := newPage(s.describeStatements(), a.Offset, unlimited, "Read a long definition from sqlite_schema with substr().", names...)
+	for _, name := range names {
+		for _, item := range listed[name] {
+			if !p.add(name, item) {
+				return p.result, nil
+			}
+		}
+	}
+	return p.result, nil
 }
 
 // isInaccessible reports whether err means that the token or the node does not offer something.
@@ -38,13 +49,16 @@ func isInaccessible(err error) bool {
 		errors.Is(err, client.ErrMethodNotAllowed)
 }
 
-func (s *Server) documentCollections(ctx context.Context) (any, error) {
-	return s.Client.DocumentCollections(ctx)
+func (s *Server) documentCollections(ctx context.Context) (listed []any, err error) {
+	all, err := s.Client.DocumentCollections(ctx)
+	for _, c := range all {
+		listed = append(listed, c)
+	}
+	return listed, err
 }
 
-func (s *Server) vectorCollections(ctx context.Context) (any, error) {
+func (s *Server) vectorCollections(ctx context.Context) (listed []any, err error) {
 	all, err := s.Client.Collections(ctx)
-	listed := []result{}
 	for _, c := range all {
 		if !access.IsBookkeeping(c.Name) {
 			listed = append(listed, result{"collection": c.Name, "count": c.Count})
@@ -53,12 +67,15 @@ func (s *Server) vectorCollections(ctx context.Context) (any, error) {
 	return listed, err
 }
 
-func (s *Server) tables(ctx context.Context) (any, error) {
+func (s *Server) tables(ctx context.Context) (listed []any, err error) {
 	tables, err := s.Client.Query(ctx, tablesQuery)
 	if err != nil {
 		return nil, err
 	}
-	return tables.Rows, nil
+	for _, row := range tables.Rows {
+		listed = append(listed, row)
+	}
+	return listed, nil
 }
 
 // describeStatements returns the SQL statements that the token lists, or the name of its set of statements.

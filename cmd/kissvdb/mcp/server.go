@@ -8,9 +8,12 @@
 //	arguments.go   their arguments
 //	types.go       the schema and the decoding of each type of argument
 //	describe.go    the tool describe
-//	read.go        the other tools that read
+//	read.go        the tools get, find and query
+//	search.go      the tools search and ask
 //	write.go       the tools that write
 //	result.go      results, and their size limit
+//	page.go        lists and items that continue at an offset
+//	shorten.go     excerpts of long values
 //	errors.go      refusals, and what the agent can do about them
 package mcp
 

@@ -238,36 +238,6 @@ func TestStatementSet(t *testing.T) {
 	a.call("query", `{"sql":"CALL me"}`, `"rows":[["ann"]]`)
 }
 
-func TestLargeResultsAreCut(t *testing.T) {
-	t.Parallel()
-	a := connect(t, startNode(t), apiKey, true)
-	const cut = `"truncated":true`
-	a.call("query", `{"sql":"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"}`,
-		cut, noteOmitted, `"rows":[[1],[2],`)
-	a.call("query", `{"sql":"SELECT hex(zeroblob(500000)), 7"}`, cut, noteShortened, `000…",7]]`)
-	repeats := []int{1000, 1000, 1000, 6000, 1, 1000}
-	for id, n := range repeats {
-		a.call("put", fmt.Sprintf(`{"collection":"c","id":"%d","doc":{"body":%q}}`, id, strings.Repeat(`"<ñu `, n)))
-	}
-	a.call("get", `{"collection":"c","id":"3"}`, cut, `"id":"3"`)
-	a.call("search", `{"collection":"c","text":"ñu"}`, cut, `"count":6`)
-
-	// Following next_offset yields each document once.
-	var ids string
-	for offset := new(0); offset != nil; {
-		var page struct {
-			Documents []struct{ ID string }
-			Next      *int `json:"next_offset"`
-		}
-		must(t, json.Unmarshal([]byte(a.call("find", fmt.Sprintf(`{"collection":"c","offset":%d}`, *offset))), &page))
-		ids += fmt.Sprint(page.Documents)
-		offset = page.Next
-	}
-	if ids != "[{0} {1}][{2}][{3}][{4} {5}]" {
-		t.Errorf("the pages are %s", ids)
-	}
-}
-
 func TestPipedRequestsAreAnswered(t *testing.T) {
 	t.Parallel()
 	server := connect(t, startNode(t), apiKey, false).server

@@ -19,12 +19,12 @@ type tool struct {
 // tools returns the tools that the server offers.
 func (s *Server) tools() []*tool {
 	all := []*tool{{
-		name: "describe", run: s.describe, optional: []string{"collection"},
+		name: "describe", run: s.describe, optional: []string{"collection", "offset"},
 		description: "List the collections, SQL tables and named SQL statements that you may use. " +
 			"With a collection of documents, show a sample document, and the embedding that ask needs.",
 	}, {
-		name: "get", run: s.get, optional: []string{"collection", "id", "key"},
-		description: "Read one document by collection and id, or the value of one key.",
+		name: "get", run: s.get, optional: []string{"collection", "id", "key", "offset"},
+		description: "Read one document by collection and id, or the value of one key. A large one comes in parts.",
 	}, {
 		name: "find", run: s.find,
 		optional: []string{"collection", "filter", "sort", "fields", "prefix", "limit", "offset"},
@@ -34,15 +34,15 @@ func (s *Server) tools() []*tool {
 		name: "search", run: s.search, required: []string{"collection", "text"},
 		optional: []string{"language", "filter", "fields", "limit", "offset"},
 		description: "Search documents by their words, best first. Any word may match; " +
-			`"a phrase" must occur, -word must not, and wor* is a prefix. Returns 20 by default.`,
+			`"a phrase" must occur, -word must not, and wor* is a prefix. Returns 20 by default, with excerpts of long documents.`,
 	}, {
 		name: "ask", run: s.ask, required: []string{"collection", "text"},
-		optional: []string{"filter", "fields", "limit", "per_document"},
+		optional: []string{"filter", "fields", "limit", "offset", "per_document"},
 		description: "Find the passages of documents that best match a question, by meaning and by words. " +
 			"The collection needs an embedding, and the filter may use only $id and its filter_fields. " +
 			"Returns 5 by default. If semantic is false, only words were compared.",
 	}, {
-		name: "query", run: s.query, required: []string{"sql"}, optional: []string{"params"},
+		name: "query", run: s.query, required: []string{"sql"}, optional: []string{"params", "offset"},
 		description: "Run one SQLite statement that only reads. Each row is an array in the order of columns.",
 	}, {
 		name: "put", run: s.put, writes: true,

@@ -9,6 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
+const adviceCommitted = "The statement has been committed, so do not repeat it. Read what is missing with query."
+
 // put keeps the expiry of an existing item, which the agent can neither see nor set.
 func (s *Server) put(ctx context.Context, a *arguments) (result, error) {
 	content, err := a.content()
@@ -81,5 +83,13 @@ func (s *Server) execute(ctx context.Context, a *arguments) (result, error) {
 		return outcome, nil
 	}
 	outcome["columns"] = done.Columns
-	return withList(outcome, "rows", done.Rows.Rows), nil
+	p := newPage(outcome, 0, unlimited, adviceCommitted, "rows")
+	p.more = adviceCommitted
+	for _, row := range done.Rows.Rows {
+		if !p.add("rows", row) {
+			break
+		}
+	}
+	delete(outcome, "next_offset")
+	return outcome, nil
 }

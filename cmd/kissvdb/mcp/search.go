@@ -1,0 +1,128 @@
+package mcp
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+const (
+	// defaultPassages and maxPassages are the default and the largest number of hits that the nodes give to a question.
+	defaultPassages, maxPassages = 5, 100
+	// minExcerpt is the size below which a document is not shortened for the sake of other hits.
+	minExcerpt = 800
+
+	noteExcerpts = "The documents that are marked as truncated are only excerpts. Do not write them back. " + adviceGet
+)
+
+// A hit is what a search or a question has found in a document.
+type hit struct {
+	members result // all but the document
+	doc     json.RawMessage
+	matches highlights
+}
+
+func (s *Server) search(ctx context.Context, a *arguments) (result, error) {
+	found, err := s.Client.Documents(a.Collection).Search(ctx, client.TextSearch{
+		Text: a.Text, Language: a.Language, Filter: a.Filter, Fields: a.Fields,
+		Limit: cmp.Or(a.Limit, defaultLimit), Offset: a.Offset, Highlight: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+	var hits []hit
+	for _, h := range found.Hits {
+		hits = append(hits, hit{result{"id": h.ID, "revision": h.Revision, "score": h.Score}, h.Doc, h.Highlights})
+	}
+	r := result{"count": found.Count}
+	if next := a.Offset + len(hits); next < found.Count {
+		r["next_offset"] = next
+	}
+	if found.Count == 0 {
+		s.noteEmptyCollection(ctx, a.Collection, r)
+	}
+	return r, addHits(r, hits, a.Offset)
+}
+
+func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
+	answer, err := s.Client.Documents(a.Collection).Ask(ctx, client.Question{
+		Text: a.Text, Filter: a.Filter, Fields: a.Fields,
+		Limit: min(a.Offset+cmp.Or(a.Limit, defaultPassages), maxPassages), PerDocument: a.PerDocument,
+	})
+	if err != nil {
+		return nil, err
+	}
+	var hits []hit
+	for _, h := range answer.Hits[min(a.Offset, len(answer.Hits)):] {
+		members := result{"id": h.ID, "revision": h.Revision, "score": h.Score, "field": h.Field, "passage": h.Passage}
+		hits = append(hits, hit{members: members, doc: h.Doc})
+	}
+	r := result{"semantic": answer.Semantic}
+	if len(answer.Hits) == 0 {
+		r["note"] = "No passage was found. Check the filter, and call describe to see whether the collection has passages."
+	}
+	return r, addHits(r, hits, a.Offset)
+}
+
+// addHits lists the hits, of which the first has the given offset. If their documents do not all fit, it shortens the
+// long ones, so that they do not displace other hits.
+func addHits(r result, hits []hit, offset int) error {
+	p := newPage(r, offset, unlimited, adviceGet, "hits")
+	p.position = offset
+	share, shortened := fairShare(hits, p.room), false
+	for _, h := range hits {
+		cut, err := h.attachDocument(share)
+		if err != nil {
+			return err
+		}
+		if !p.add("hits", h.members) {
+			break
+		}
+		shortened = shortened || cut
+	}
+	if shortened {
+		r.markCut(noteExcerpts)
+	}
+	return nil
+}
+
+// fairShare returns the largest size to which the documents can be limited so that all hits fit into room, but at least
+// minExcerpt.
+func fairShare(hits []hit, room int) int {
+	const overhead = len(`,\"doc\":,\"truncated\":true`)
+	var sizes []int
+	for _, h := range hits {
+		room -= sizeOf(h.members) + overhead
+		sizes = append(sizes, sizeOf(h.doc))
+	}
+	slices.Sort(sizes)
+	for i, size := range sizes {
+		if share := room / (len(sizes) - i); size > share {
+			return max(share, minExcerpt)
+		}
+		room -= size
+	}
+	return pageSize
+}
+
+// attachDocument adds at most size bytes of the document, if any, to the members. It reports whether that is only a
+// part.
+func (h hit) attachDocument(size int) (cut bool, err error) {
+	if h.doc == nil {
+		return false, nil
+	}
+	if sizeOf(h.doc) <= size {
+		h.members["doc"] = h.doc
+		return false, nil
+	}
+	// The brackets make the document a nested value, whose own members may be dropped.
+	short, err := fit([]any{h.doc}, size, h.matches)
+	if err != nil {
+		return false, err
+	}
+	h.members["doc"], h.members["truncated"] = short[1:len(short)-1], true
+	return true, nil
+}
