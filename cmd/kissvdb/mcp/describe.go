@@ -2,9 +2,11 @@ package mcp
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -14,6 +16,9 @@ import (
 
 const tablesQuery = "SELECT name, sql FROM sqlite_schema " +
 	"WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY name"
+
+// sampleSize limits the document that shows what a collection holds.
+const sampleSize = 8000
 
 // describe leaves out the parts of the store that the agent cannot use.
 func (s *Server) describe(ctx context.Context, a *arguments) (result, error) {
@@ -94,19 +99,72 @@ func (s *Server) describeStatements() result {
 	return described
 }
 
+// describeCollection describes the documents or the vectors that have a name, or both.
 func (s *Server) describeCollection(ctx context.Context, name string) (result, error) {
-	described, err := s.findDocuments(ctx, &arguments{Collection: name, Limit: 1})
+	described, err := s.describeDocuments(ctx, name)
+	vectors, vectorErr := s.Client.Vectors(name).Describe(ctx)
+	if vectorErr != nil || err != nil && !isInaccessible(err) {
+		return described, err
+	}
+	if err != nil || described["count"] == 0 && described["embedding"] == nil {
+		described = result{"note": noteVectors}
+	}
+	described["vectors"] = result{"count": vectors.Count, "dim": vectors.Dim, "metric": vectors.Metric}
+	return described, nil
+}
+
+func (s *Server) describeDocuments(ctx context.Context, name string) (result, error) {
+	docs := s.Client.Documents(name)
+	count, err := docs.Count(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	delete(described, "next_offset")
-	switch status, err := s.Client.Documents(name).Embedding(ctx); {
-	case err == nil:
-		described["embedding"] = status
-	case errors.Is(err, client.ErrNotFound):
-		described["embedding"] = nil
-	case !isInaccessible(err):
+	described := result{"count": count, "documents": []result{}}
+	for doc, err := range docs.Find(ctx, nil, client.Limit(1)) {
+		if err != nil {
+			return nil, err
+		}
+		sample := hit{members: documentResult(doc), doc: doc.Doc}
+		if cut, err := sample.attachDocument(sampleSize); err != nil {
+			return nil, err
+		} else if cut {
+			described.markCut(noteExcerpts)
+		}
+		described["documents"] = []result{sample.members}
+	}
+	if count == 0 {
+		described.addNote(s.explainEmpty(ctx, name))
+	}
+	described["embedding"], err = embeddingOf(ctx, docs)
+	return described, err
+}
+
+// embeddingOf returns as much of a collection's embedding as the agent may know, or nil if there is none.
+func embeddingOf(ctx context.Context, docs client.Documents) (any, error) {
+	var embedding any
+	embedding, err := docs.Embedding(ctx)
+	if errors.Is(err, client.ErrForbidden) {
+		embedding, err = probeEmbedding(ctx, docs)
+	}
+	if errors.Is(err, client.ErrNotFound) || isInaccessible(err) {
+		return nil, nil
+	}
+	return embedding, err
+}
+
+// probeEmbedding finds out whether there is an embedding for a token with a rule. Such a token may not read the status, which
+// counts the documents of others. But the refusal of a question's filter lists the fields that a filter may use, and
+// costs no request to the provider.
+func probeEmbedding(ctx context.Context, docs client.Documents) (result, error) {
+	_, err := docs.Ask(ctx, client.Question{Text: "probe", Filter: client.Filter{"$text": "probe"}})
+	refused, ok := errors.AsType[*client.Error](err)
+	if !ok || refused.Code != client.ErrInvalidArgument {
 		return nil, err
 	}
-	return described, nil
+	embedding := result{"note": "The collection is embedded. The model and the progress need access to the whole collection."}
+	fields := []string{}
+	if _, list, _ := strings.Cut(refused.Message, "filter_fields "); json.Unmarshal([]byte(list), &fields) == nil {
+		embedding["filter_fields"] = fields
+	}
+	return embedding, nil
 }

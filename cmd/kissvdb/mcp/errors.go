@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -21,6 +22,20 @@ func (e advisedError) Unwrap() error { return e.error }
 
 func advise(err error, advice string) error { return advisedError{err, advice} }
 
+// explain replaces or adds to the errors that any tool can have. The context is that of the call.
+func (s *Server) explain(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, client.ErrUnknownOutcome):
+		return err
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return &client.Error{Code: client.ErrTimeout, Message: "the call has not finished within a minute; ask for less at a time"}
+	case errors.Is(err, client.ErrUnauthorized):
+		return advise(err, "The user must give kissvdb mcp a valid key or token: "+
+			"with --token-file, or as KISSVDB_API_KEY in the env block of the application's configuration.")
+	}
+	return err
+}
+
 // describeError returns err in the form of the errors of the HTTP API, with its advice as a note.
 func describeError(err error) result {
 	described := result{"error": "unreachable", "message": err.Error()}
@@ -31,7 +46,7 @@ func describeError(err error) result {
 		described = result{"error": refused.Code, "message": refused.Message}
 	}
 	if advised, ok := errors.AsType[advisedError](err); ok {
-		described["note"] = advised.advice
+		described.addNote(advised.advice)
 	}
 	return described
 }

@@ -3,6 +3,7 @@ package mcp
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"iter"
@@ -26,6 +27,9 @@ func (s *Server) get(ctx context.Context, a *arguments) (result, error) {
 		return inParts(keyResult(item), "value", a.Offset)
 	}
 	doc, err := s.Client.Documents(a.Collection).Get(ctx, a.ID)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil, advise(err, s.explainEmpty(ctx, a.Collection))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -75,31 +79,28 @@ func (s *Server) findDocuments(ctx context.Context, a *arguments) (result, error
 		options = append(options, client.Fields(a.Fields...))
 	}
 	docs := s.Client.Documents(a.Collection)
-	if err := fill(p, "documents", docs.Find(ctx, a.Filter, options...), documentResult); err != nil {
+	var found []json.RawMessage
+	err := fill(p, "documents", docs.Find(ctx, a.Filter, options...), func(doc client.Document) result {
+		// Only the documents of the page are kept, because the offset may skip many.
+		if p.position >= p.start {
+			found = append(found, doc.Doc)
+		}
+		return documentResult(doc)
+	})
+	if err != nil {
 		return nil, err
 	}
-	count, err := docs.Count(ctx, a.Filter)
-	p.result["count"] = count
-	if err == nil && count == 0 {
-		s.noteEmptyCollection(ctx, a.Collection, p.result)
+	if p.result["count"], err = docs.Count(ctx, a.Filter); err != nil {
+		return nil, err
 	}
-	return p.result, err
-}
-
-// noteEmptyCollection adds a note to r if the collection has no documents. To the API, a misspelled name is an empty
-// collection, from which an agent would conclude that nothing matches.
-func (s *Server) noteEmptyCollection(ctx context.Context, collection string, r result) {
-	// The note is optional, so an error does not fail the call.
-	if count, err := s.Client.Documents(collection).Count(ctx, nil); err == nil && count == 0 {
-		r["note"] = "This collection has no documents that you may read. Check its name with describe."
-	}
+	return p.result, s.noteSlips(ctx, a, p.result, found)
 }
 
 // query stops reading rows once the result is full. The node refuses a statement that writes.
 func (s *Server) query(ctx context.Context, a *arguments) (result, error) {
 	cursor, err := s.Client.QueryCursor(ctx, a.SQL, a.Params...)
 	if err != nil {
-		return nil, err
+		return nil, s.adviseOnQuery(err)
 	}
 	defer cursor.Close()
 	p := newPage(result{"columns": cursor.Columns}, a.Offset, unlimited, adviceSubstr, "rows")
@@ -109,7 +110,18 @@ func (s *Server) query(ctx context.Context, a *arguments) (result, error) {
 			return p.result, nil
 		}
 		if err != nil || !p.add("rows", row.Values) {
-			return p.result, err
+			return p.result, s.adviseOnQuery(err)
 		}
 	}
+}
+
+// adviseOnQuery adds advice to the refusal of a statement that writes.
+func (s *Server) adviseOnQuery(err error) error {
+	switch refused, ok := errors.AsType[*client.Error](err); {
+	case !ok || refused.SQLiteCode != "SQLITE_READONLY":
+		return err
+	case s.Write:
+		return advise(err, "Run this statement with execute.")
+	}
+	return advise(err, "Nothing can be written, because kissvdb mcp was started without --write.")
 }

@@ -3,6 +3,7 @@ package mcp
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 )
 
 // maxResult limits the size of a result within its message. Some applications refuse larger results. The rest of 40 KB
@@ -14,12 +15,11 @@ const noteShortened = "Long strings were cut at …, and long arrays and objects
 // A result is the JSON object that a tool returns.
 type result map[string]any
 
-// addNote adds sentences to the note of r.
+// addNote adds sentences, if there are any, to the note of r.
 func (r result) addNote(note string) {
-	if earlier, ok := r["note"].(string); ok {
-		note = earlier + " " + note
+	if earlier, _ := r["note"].(string); note != "" {
+		r["note"] = strings.TrimSpace(earlier + " " + note)
 	}
-	r["note"] = note
 }
 
 // markCut says that something is missing from r. The note must say how to get it.

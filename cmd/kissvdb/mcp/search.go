@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -41,10 +42,7 @@ func (s *Server) search(ctx context.Context, a *arguments) (result, error) {
 	if next := a.Offset + len(hits); next < found.Count {
 		r["next_offset"] = next
 	}
-	if found.Count == 0 {
-		s.noteEmptyCollection(ctx, a.Collection, r)
-	}
-	return r, addHits(r, hits, a.Offset)
+	return r, cmp.Or(addHits(r, hits, a.Offset), s.noteSlips(ctx, a, r, documentsOf(hits)))
 }
 
 func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
@@ -52,6 +50,9 @@ func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
 		Text: a.Text, Filter: a.Filter, Fields: a.Fields,
 		Limit: min(a.Offset+cmp.Or(a.Limit, defaultPassages), maxPassages), PerDocument: a.PerDocument,
 	})
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotEnabled) {
+		return nil, advise(err, cmp.Or(s.explainEmpty(ctx, a.Collection), "The tool search needs no embedding."))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -62,9 +63,28 @@ func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
 	}
 	r := result{"semantic": answer.Semantic}
 	if len(answer.Hits) == 0 {
-		r["note"] = "No passage was found. Check the filter, and call describe to see whether the collection has passages."
+		r.addNote("No passage was found. " + s.explainNoPassage(ctx, a, answer.Semantic))
 	}
-	return r, addHits(r, hits, a.Offset)
+	return r, cmp.Or(addHits(r, hits, a.Offset), s.noteSlips(ctx, a, r, documentsOf(hits)))
+}
+
+func (s *Server) explainNoPassage(ctx context.Context, a *arguments, semantic bool) string {
+	switch count, err := s.Client.Documents(a.Collection).Count(ctx, a.Filter); {
+	case err == nil && count == 0 && a.Filter != nil:
+		return "No document matches the filter."
+	case err == nil && count == 0:
+		return "There is nothing to ask."
+	case !semantic:
+		return "The provider of embeddings has not answered, so only words were compared. Try other words, or ask again later."
+	}
+	return "The documents are not embedded yet, or have no text in the embedded fields. Call describe, or use search."
+}
+
+func documentsOf(hits []hit) (docs []json.RawMessage) {
+	for _, h := range hits {
+		docs = append(docs, h.doc)
+	}
+	return docs
 }
 
 // addHits lists the hits, of which the first has the given offset. If their documents do not all fit, it shortens the

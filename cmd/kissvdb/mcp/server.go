@@ -14,6 +14,7 @@
 //	result.go      results, and their size limit
 //	page.go        lists and items that continue at an offset
 //	shorten.go     excerpts of long values
+//	slips.go       notes on names that match nothing
 //	errors.go      refusals, and what the agent can do about them
 package mcp
 
@@ -59,7 +60,7 @@ func (s *Server) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	calls := semaphore.NewWeighted(maxCalls)
 	for _, t := range s.tools() {
 		// The SDK's generic AddTool is not used, because it rounds large integers.
-		server.AddTool(t.declaration(), t.handler(ctx, calls))
+		server.AddTool(t.declaration(), s.handler(ctx, t, calls))
 	}
 	if err := server.Run(ctx, transport{newLines(in, out)}); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("the connection to the agent has failed: %w", err)
@@ -67,9 +68,9 @@ func (s *Server) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// handler returns the handler of the tool's calls, which end when serving is done. It reports a failure as a result,
+// handler returns the handler of a tool's calls, which end when serving is done. It reports a failure as a result,
 // because the agent does not see errors of the protocol.
-func (t *tool) handler(serving context.Context, calls *semaphore.Weighted) sdk.ToolHandler {
+func (s *Server) handler(serving context.Context, t *tool, calls *semaphore.Weighted) sdk.ToolHandler {
 	return func(ctx context.Context, request *sdk.CallToolRequest) (*sdk.CallToolResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
@@ -77,7 +78,7 @@ func (t *tool) handler(serving context.Context, calls *semaphore.Weighted) sdk.T
 		defer stop()
 		outcome, failure := t.call(ctx, calls, request.Params.Arguments)
 		if failure != nil {
-			outcome = describeError(failure)
+			outcome = describeError(s.explain(ctx, failure))
 		}
 		text, err := outcome.encode()
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -32,13 +33,24 @@ func must(t testing.TB, err error) {
 }
 
 // startNode starts a node with SQL and a provider of embeddings, and returns its URL.
-func startNode(t *testing.T) string {
-	provider := httptest.NewServer(embeddingtest.New(64))
+func startNode(t *testing.T) string { return startWithProvider(t, embeddingtest.New(64)) }
+
+func startWithProvider(t *testing.T, handler http.Handler) string {
+	provider := httptest.NewServer(handler)
 	t.Cleanup(provider.Close)
 	return clienttest.Start(t, 1, clienttest.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
 		API:  func(cfg *api.Config) { cfg.APIKey, cfg.EmbedURL = apiKey, provider.URL },
 	}).Leader().URL
+}
+
+// sign returns a token for ann with further claims, which are given without braces.
+func sign(t *testing.T, further string) string {
+	claims := jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(time.Hour).Unix()}
+	must(t, json.Unmarshal([]byte("{"+further+"}"), &claims))
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(apiKey))
+	must(t, err)
+	return token
 }
 
 // An agent is the SDK's client, connected to its own Server.
@@ -206,11 +218,7 @@ func TestTokenConfinesTheAgent(t *testing.T) {
 	admin.call("put", `{"collection":"notes","id":"2","doc":{"owner":"bob"}}`)
 	admin.call("put", `{"collection":"secrets","id":"1","doc":{}}`)
 	const statements = `"statements":{"clear":"DELETE FROM t","total":"SELECT sum(n) FROM t"}`
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
-		"sub": "ann", "exp": time.Now().Add(time.Hour).Unix(), "sql": json.RawMessage("{" + statements + "}"),
-		"rules": json.RawMessage(`[{"resource":"doc/notes","allow":["read"],"where":{"owner":"ann"}}]`),
-	}).SignedString([]byte(apiKey))
-	must(t, err)
+	token := sign(t, `"sql":{`+statements+`},"rules":[{"resource":"doc/notes","allow":["read"],"where":{"owner":"ann"}}]`)
 	a := connect(t, url, token, true)
 	a.call("describe", `{}`, `{"documents":[{"collection":"notes","count":1}],`+statements+`,"vectors":[]}`)
 	a.call("describe", `{"collection":"notes"}`, `"count":1`)
@@ -220,7 +228,7 @@ func TestTokenConfinesTheAgent(t *testing.T) {
 	a.call("query", `{"sql":"CALL clear"}`, `"error"`)
 	a.call("query", `{"sql":"CALL total"}`, `"rows":[[7]]`)
 	a.call("execute", `{"sql":"CALL clear"}`, `"rows_affected":1`)
-	connect(t, url, "wrong", false).call("describe", `{}`, `"error":"unauthorized"`)
+	connect(t, url, "wrong", false).call("describe", `{}`, `"error":"unauthorized"`, "env block")
 }
 
 func TestStatementSet(t *testing.T) {
@@ -228,11 +236,7 @@ func TestStatementSet(t *testing.T) {
 	url := startNode(t)
 	connect(t, url, apiKey, true).call("execute", `{"sql":"CREATE TABLE kissvdb_statements AS `+
 		`SELECT 'app' set_name, 'me' name, 'SELECT :_sub' sql UNION SELECT 'app', 'clear', 'DELETE FROM kissvdb_statements'"}`)
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
-		"sub": "ann", "exp": time.Now().Add(time.Hour).Unix(), "sql": map[string]string{"set": "app"},
-	}).SignedString([]byte(apiKey))
-	must(t, err)
-	a := connect(t, url, token, false)
+	a := connect(t, url, sign(t, `"sql":{"set":"app"}`), false)
 	a.call("describe", `{}`, `"statement_set":"app"`)
 	a.call("query", `{"sql":"CALL clear"}`, `"error"`)
 	a.call("query", `{"sql":"CALL me"}`, `"rows":[["ann"]]`)

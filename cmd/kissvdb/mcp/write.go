@@ -70,7 +70,11 @@ func (s *Server) delete(ctx context.Context, a *arguments) (result, error) {
 		return result{"deleted": deleted}, err
 	}
 	deleted, err := s.Client.Documents(a.Collection).Delete(ctx, a.ID, options...)
-	return result{"deleted": deleted}, err
+	outcome := result{"deleted": deleted}
+	if err == nil && !deleted {
+		outcome.addNote(s.explainEmpty(ctx, a.Collection))
+	}
+	return outcome, err
 }
 
 func (s *Server) execute(ctx context.Context, a *arguments) (result, error) {
