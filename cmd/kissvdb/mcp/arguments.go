@@ -48,7 +48,7 @@ func (a *arguments) declare() map[string]argument {
 		"fields":       texts(&a.Fields, "The fields of the documents to return."),
 		"limit":        integer(&a.Limit, 10_000, "The maximum number of results."),
 		"offset":       integer(&a.Offset, 1e9, "Where to continue: the next_offset of the previous result."),
-		"per_document": integer(&a.PerDocument, 100, "The maximum number of passages from one document; 1 by default."),
+		"per_document": integer(&a.PerDocument, 100, "The maximum number of passages from one document; by default any number."),
 		"sql":          text(&a.SQL, "The statement, or CALL and the name of a statement that describe lists."),
 		"params":       parameters(&a.Params, "The parameters: an array for ?, or an object for :name."),
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -46,10 +47,17 @@ func (s *Server) search(ctx context.Context, a *arguments) (result, error) {
 }
 
 func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
-	answer, err := s.Client.Documents(a.Collection).Ask(ctx, client.Question{
-		Text: a.Text, Filter: a.Filter, Fields: a.Fields,
-		Limit: min(a.Offset+cmp.Or(a.Limit, defaultPassages), maxPassages), PerDocument: a.PerDocument,
-	})
+	docs, r := s.Client.Documents(a.Collection), result{}
+	question := client.Question{
+		Text: a.Text, Language: a.Language, Filter: a.Filter, Fields: a.Fields,
+		Limit: min(a.Offset+cmp.Or(a.Limit, defaultPassages), maxPassages), PerDocument: cmp.Or(a.PerDocument, maxPassages),
+	}
+	answer, err := docs.Ask(ctx, question)
+	if err != nil && strings.Contains(err.Error(), `unknown member "language"`) {
+		r.addNote("The language was ignored, because the cluster is too old for it.")
+		question.Language = ""
+		answer, err = docs.Ask(ctx, question)
+	}
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotEnabled) {
 		return nil, advise(err, cmp.Or(s.explainEmpty(ctx, a.Collection), "The tool search needs no embedding."))
 	}
@@ -59,9 +67,12 @@ func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
 	var hits []hit
 	for _, h := range answer.Hits[min(a.Offset, len(answer.Hits)):] {
 		members := result{"id": h.ID, "revision": h.Revision, "score": h.Score, "field": h.Field, "passage": h.Passage}
+		if h.Similarity != nil {
+			members["similarity"] = *h.Similarity
+		}
 		hits = append(hits, hit{members: members, doc: h.Doc})
 	}
-	r := result{"semantic": answer.Semantic}
+	r["semantic"] = answer.Semantic
 	if len(answer.Hits) == 0 {
 		r.addNote("No passage was found. " + s.explainNoPassage(ctx, a, answer.Semantic))
 	}

@@ -37,10 +37,11 @@ func (s *Server) tools() []*tool {
 			`"a phrase" must occur, -word must not, and wor* is a prefix. Returns 20 by default, with excerpts of long documents.`,
 	}, {
 		name: "ask", run: s.ask, required: []string{"collection", "text"},
-		optional: []string{"filter", "fields", "limit", "offset", "per_document"},
+		optional: []string{"language", "filter", "fields", "limit", "offset", "per_document"},
 		description: "Find the passages of documents that best match a question, by meaning and by words. " +
 			"The collection needs an embedding, and the filter may use only $id and its filter_fields. " +
-			"Returns 5 by default. If semantic is false, only words were compared.",
+			"Returns the best 5 by default and 100 at most, even if none is relevant. " +
+			"A hit's similarity is its cosine with the question. If semantic is false, only words were compared.",
 	}, {
 		name: "query", run: s.query, required: []string{"sql"}, optional: []string{"params", "offset"},
 		description: "Run one SQLite statement that only reads. Each row is an array in the order of columns.",
