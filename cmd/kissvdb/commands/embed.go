@@ -60,26 +60,14 @@ func (c *SetEmbedding) Run(ctx context.Context, s *Session) error {
 	if err := c.report(ctx, s, &status); err != nil {
 		return err
 	}
-	if c.findsNoText(ctx, s, &status) {
-		fmt.Fprintf(s.Stderr, "warning: no document has text in the fields %s\n", strings.Join(c.Fields, ", "))
+	if strings.HasPrefix(status.Error, noText) {
+		fmt.Fprintf(s.Stderr, "warning: %s %s\n", noText, strings.Join(c.Fields, ", "))
 	}
 	return nil
 }
 
-// findsNoText reports whether no document has text in the fields. The status alone cannot tell while documents are
-// queued, or if their titles serve as passages.
-func (c *SetEmbedding) findsNoText(ctx context.Context, s *Session, status *client.EmbeddingStatus) bool {
-	if status.Ready && c.TitleField == "" {
-		return status.Passages+status.Failed == 0
-	}
-	isText := client.Filter{"$gt": ""}
-	var ways []client.Filter
-	for _, field := range c.Fields {
-		ways = append(ways, client.Filter{field: isText}, client.Filter{field: client.Filter{"$elemMatch": isText}})
-	}
-	found, err := s.anyMatch(ctx, c.Collection, client.Filter{"$or": ways})
-	return !found && err == nil // The warning is optional, so an error only suppresses it.
-}
+// noText begins the error in the status of a setting that has nothing to embed.
+const noText = "no document has text in the fields"
 
 // ShowEmbedding prints the progress of a collection's embedding.
 type ShowEmbedding struct {
