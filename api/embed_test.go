@@ -55,7 +55,7 @@ func TestEmbedAndAsk(t *testing.T) {
 		`{"hits":[{"id":"pumps","field":"body","passage":"Rinse the filter.","score":1.6753939,"similarity":0.87579846,`+
 			`"doc":{"title":"Pumps"},"revision":1}],"semantic":true}`)
 	f.admin("POST", askPath, `{"text":"the axle","filter":{"$id":"fans"}}`).want(t, 200,
-		`{"hits":[{"id":"fans","field":"body","passage":"Oil the axle.\n\nDust it.","score":1.3904613,`+
+		`{"hits":[{"id":"fans","field":"body","passage":"Oil the axle.\n\nDust it.","score":1.3074052,`+
 			`"similarity":0.5928368,"revision":1}],"semantic":true}`)
 	f.admin("POST", askPath, `{"text":"axle","filter":{"tenant":"c"}}`).want(t, 200, `{"hits":[],"semantic":true}`)
 	f.admin("PUT", askPath, `{}`).contains(t, `"revision":1`)

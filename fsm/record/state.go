@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"regexp"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -67,16 +68,21 @@ const (
 	EmbedSourcePrefix = "_kissvdb.embed:"
 )
 
+// embedReport matches the keys in which the holder of EmbedLeaseKey says that its work is done.
+var embedReport = regexp.MustCompile(`^_kissvdb\.[0-9a-f]{16}\.\d+:report$`)
+
 // precedesFreeing reports whether a StatePut is bookkeeping without which no space could be freed.
 func precedesFreeing(rec []byte) bool {
 	const maxBytes = 64 << 10
 	switch p, err := DecodeStatePut(rec); {
-	case err != nil:
+	case err != nil || !bytes.HasPrefix(p.Key, []byte("_kissvdb.")):
 		return false
 	case bytes.HasPrefix(p.Key, []byte(EmbedSourcePrefix)):
 		return p.IfRevision.Value > 0
+	case len(rec) > maxBytes:
+		return false
 	default:
-		return len(rec) <= maxBytes && (bytes.HasPrefix(p.Key, []byte(ReminderPrefix)) || string(p.Key) == EmbedLeaseKey)
+		return bytes.HasPrefix(p.Key, []byte(ReminderPrefix)) || string(p.Key) == EmbedLeaseKey || embedReport.Match(p.Key)
 	}
 }
 

@@ -26,7 +26,8 @@ type Candidate struct {
 }
 
 // Candidates returns the best q.K points by vector, and the best q.K points by text. q must have a text. If q.Vector
-// is nil, the points are ranked only by text. The errors are the same as in Search.
+// is nil, the points are ranked only by text. Points that q.Filter excludes do not affect the scores for the text. The
+// errors are the same as in Search.
 func (r *Reader) Candidates(ctx context.Context, q *Query) (c Candidates, err error) {
 	query := *q
 	if q.Vector == nil {
@@ -64,7 +65,7 @@ func (s *search) nearestCandidates(ctx context.Context, k int) ([]Candidate, err
 }
 
 func (s *search) relevantCandidates(ctx context.Context, k int, hasVector bool) ([]Candidate, error) {
-	run, _, err := s.searchText(ctx)
+	run, _, err := s.searchText(ctx, s.matches)
 	if err != nil {
 		return nil, err
 	}

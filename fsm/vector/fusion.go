@@ -74,7 +74,7 @@ type textHit struct {
 // share a rank. Further rows that tie with the k-th row are included if they also appear in the vector
 // ranking, which is passed as nearest.
 func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uint32]textHit, error) {
-	run, matches, err := s.searchText(ctx)
+	run, matches, err := s.searchText(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +104,14 @@ func (s *search) relevant(ctx context.Context, k int, nearest []scored) (map[uin
 }
 
 // searchText searches the metadata for the query text. It also returns the search's bitmap of matches; the
-// caller may remove rows from it to exclude them from ranking.
-func (s *search) searchText(ctx context.Context) (*textsearch.Search, filter.Bitmap, error) {
+// caller may remove rows from it to exclude them from ranking. The frequencies of words are counted in the rows of
+// within, or in all rows that the reader shows if within is nil.
+func (s *search) searchText(ctx context.Context, within filter.Bitmap) (*textsearch.Search, filter.Bitmap, error) {
 	r := s.reader
 	live := r.matching(nil, nil)
+	if within != nil {
+		live.And(within)
+	}
 	if s.anyDead() {
 		for row := range r.rows {
 			if !r.alive(row) {

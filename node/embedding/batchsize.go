@@ -14,10 +14,10 @@ const (
 	firstBatchBytes = 2 << 10
 	maxGrowth       = 4
 
-	// A batch is given up once it has taken overdueFactor times as long as the slowest recent request, but not before
-	// minBatchTimeout.
-	overdueFactor   = 4
-	minBatchTimeout = 4 * time.Second
+	// A batch is overdue once it has taken overdueFactor times as long as the slowest recent request, but not before
+	// minPatience.
+	overdueFactor = 4
+	minPatience   = 4 * time.Second
 )
 
 // batchSize finds the number of passages that a provider accepts at a time. It halves after a failure and doubles
@@ -65,10 +65,8 @@ type speed struct {
 
 func newSpeed() speed { return speed{bytes: firstBatchBytes} }
 
-// timeout returns how long the next batch may take.
-func (s *speed) timeout() time.Duration {
-	return min(max(overdueFactor*s.slowest, minBatchTimeout), requestTimeout)
-}
+// patience returns the time after which the next batch is overdue.
+func (s *speed) patience() time.Duration { return max(overdueFactor*s.slowest, minPatience) }
 
 // answered notes the duration of a successful request. An older duration loses a tenth of its weight.
 func (s *speed) answered(took time.Duration) { s.slowest = max(took, s.slowest-s.slowest/10) }

@@ -101,7 +101,7 @@ func (b *builder) follow(ctx context.Context) error {
 		err := b.sweep(ctx, b.index, func(ids []string) error {
 			jobs := make([]job, len(ids))
 			for i, id := range ids {
-				jobs[i] = job{id, b.position}
+				jobs[i] = job{id: id, done: b.position, isBulk: true}
 			}
 			return b.reconcileAt(ctx, jobs, start)
 		})
@@ -239,6 +239,7 @@ type progress struct {
 	position, changed uint64
 	done              uint64 // the offset up to which all changes are embedded or set aside
 	queued, passages  int    // the documents that wait, and their missing passages
+	arrived           int    // see queue.arrived
 	problem           string // the reason why some of them do not advance
 	hold              hold
 }
@@ -248,7 +249,7 @@ func (b *builder) progress() progress {
 	defer b.mu.Unlock()
 	p := progress{
 		position: b.position, changed: b.changed, done: min(b.position, b.queue.done()),
-		queued: b.queue.len(), passages: b.queue.passages, hold: b.hold,
+		queued: b.queue.len(), passages: b.queue.passages, arrived: b.queue.arrived, hold: b.hold,
 	}
 	for l := range lanes {
 		if !b.queue.isEmpty(l) {

@@ -34,7 +34,7 @@ func (d *difference) need() need {
 	for _, p := range d.doc.passages {
 		_, _ = content.WriteString(p.id) // This cannot fail.
 	}
-	return need{len(d.missing), content.Sum64(), group{xxhash.Sum64(d.doc.Filter), d.isEdit}}
+	return need{len(d.missing), content.Sum64(), group{filter: xxhash.Sum64(d.doc.Filter), isEdit: d.isEdit}}
 }
 
 func (d *difference) isEmpty() bool { return len(d.removals)+len(d.additions)+len(d.missing) == 0 }

@@ -23,9 +23,9 @@ const (
 // drain embeds the missing passages of the documents in the lane of e.
 func (b *builder) drain(ctx context.Context, e *embedder) (err error) {
 	var outage *providerError
-	for turn, busySince := 0, time.Now(); e.pause.wait(ctx) && b.awaitMemory(ctx, e.lane); turn++ {
+	for round, busySince := 0, time.Now(); e.pause.wait(ctx) && b.awaitMemory(ctx, e.lane); round++ {
 		b.mu.Lock()
-		jobs, position := b.queue.next(e.lane, e.size.limit, b.rotation(turn, outage)), b.position
+		jobs, position := b.queue.next(e.lane, e.size.limit, b.rotation(round, outage)), b.position
 		b.mu.Unlock()
 		if len(jobs) == 0 {
 			select {
@@ -45,8 +45,9 @@ func (b *builder) drain(ctx context.Context, e *embedder) (err error) {
 	return ctx.Err()
 }
 
-// rotation returns the orders from which a turn takes its documents. outage is the outcome of the previous turn.
-func (b *builder) rotation(turn int, outage *providerError) []order {
+// rotation returns the orders from which a round of drain takes its documents. outage is the outcome of the previous
+// round.
+func (b *builder) rotation(round int, outage *providerError) []order {
 	switch {
 	case outage != nil:
 		return []order{byTurn} // The other orders would repeat a document that only looks like an outage.
@@ -54,9 +55,9 @@ func (b *builder) rotation(turn int, outage *providerError) []order {
 		return []order{byAge} // No question uses this index yet, and the switch waits for the oldest changes.
 	}
 	// An edit after a backlog is first by recency, and an edit during somebody else's import is first by backlog. Each
-	// order leads in its turn, because one long document can fill a turn.
+	// order leads in rotation, because one long document can fill a round.
 	all := []order{byRecency, byBacklog, byTurn}
-	lead := turn % len(all)
+	lead := round % len(all)
 	return slices.Concat(all[lead:], all[:lead])
 }
 
@@ -82,18 +83,15 @@ func (b *builder) takeTurns(
 ) (outage *providerError, err error) {
 	results := newProviderResults()
 	var wanted []passage
-	var missing [][]passage // for each document that has its turn
-	for len(missing) < len(jobs) && len(wanted) < e.size.limit {
-		d, err := b.compare(ctx, b.index, jobs[len(missing)].id, results)
+	var turns []turn
+	for len(turns) < len(jobs) && len(wanted) < e.size.limit {
+		t, err := b.beginTurn(ctx, jobs[len(turns)].id, position, results)
 		if err != nil {
 			return nil, err
 		}
-		share := max(maxBatch, len(d.doc.passages)/maxTurns)
-		wanted = append(wanted, d.missing[:min(share, len(d.missing))]...)
-		missing = append(missing, d.missing)
-		results.parsed[d.doc.ID] = d.doc
+		wanted, turns = append(wanted, t.wanted...), append(turns, t)
 	}
-	jobs = jobs[:len(missing)]
+	jobs = jobs[:len(turns)]
 	outage = e.embed(ctx, b.reuse(ctx, wanted, results), results)
 	if outage == nil && len(results.vectors) > 0 {
 		b.retractQuestionFailure(ctx)
@@ -109,19 +107,49 @@ func (b *builder) takeTurns(
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, j := range jobs {
-		suspect := slices.ContainsFunc(missing[i], func(p passage) bool { return results.suspects[p.id] })
+	for i, t := range turns {
+		var reached *goal
+		suspect := slices.ContainsFunc(t.wanted, func(p passage) bool { return results.suspects[p.id] })
 		switch {
 		case suspect:
 			b.queued[trialLane].Notify()
-		case !slices.ContainsFunc(missing[i], results.lacks):
-			j.done = position // If the document is still queued, it has changed again.
-		case outage == nil && results.lacks(missing[i][0]):
+		case !slices.ContainsFunc(t.owed, results.lacks):
+			reached = t.goal
+		case outage == nil && results.lacks(t.wanted[0]):
 			continue // The time was up before its turn, so it keeps its place.
 		}
-		b.queue.requeue(j, suspect)
+		b.queue.requeue(jobs[i].id, reached, suspect)
 	}
 	return outage, nil
+}
+
+// turn is the work on one document in takeTurns.
+type turn struct {
+	goal   *goal
+	owed   []passage // the passages of the goal that are missing
+	wanted []passage // the passages to embed in this turn, beginning with owed
+}
+
+func (b *builder) beginTurn(ctx context.Context, id string, position uint64, results *providerResults) (turn, error) {
+	d, err := b.compare(ctx, b.index, id, results)
+	if err != nil {
+		return turn{}, err
+	}
+	results.parsed[id] = d.doc
+	b.mu.Lock()
+	t := turn{goal: b.queue.goalOf(id, position, d.missing)}
+	b.mu.Unlock()
+	var later []passage
+	for _, p := range d.missing {
+		if t.goal.passages[p.id] {
+			t.owed = append(t.owed, p)
+		} else {
+			later = append(later, p)
+		}
+	}
+	share := max(maxBatch, len(d.doc.passages)/maxTurns)
+	t.wanted = slices.Concat(t.owed, later)[:min(share, len(d.missing))]
+	return t, nil
 }
 
 func (r *providerResults) lacks(p passage) bool {

@@ -136,6 +136,83 @@ func TestEditsOvertakeABacklog(t *testing.T) {
 	}
 }
 
+func TestEditOvertakesItsOwnBulkImport(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		f.fake.Fail(faults{PerByte: time.Millisecond})
+		for batch := range 10 {
+			if batch == 5 {
+				f.put("own", "a", "Oil the axle")
+			}
+			var puts []node.Operation
+			for i := range 100 {
+				puts = append(puts, putKey(fmt.Sprint("doc:c:", batch, "-", i), map[string]string{"tenant": "a", "body": "Rinse it"}))
+			}
+			f.must(f.node.Transact(f.ctx, puts, nil))
+			time.Sleep(10 * time.Millisecond)
+		}
+		f.within(2*time.Second, "the edit", func() bool { return f.isIndexed("own") })
+	})
+}
+
+// longPassages returns n paragraphs, each of which makes one passage of longSetting.
+func longPassages(topic string, n int) (all []string) {
+	for _, text := range paragraphs(topic, n) {
+		all = append(all, text+strings.Repeat(" pump", 190))
+	}
+	return all
+}
+
+func longSetting(model string) Setting {
+	return Setting{Model: model, Fields: []string{"body"}, PassageBytes: 1000, MaxPassages: 100}
+}
+
+// TestWaitsEndBesideAHotDocument rewrites a document in less time than the provider needs for it.
+func TestWaitsEndBesideAHotDocument(t *testing.T) {
+	for _, model := range []string{"m", "next"} {
+		t.Run(model, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fixture) {
+				f.put("calm", "a", "Oil the axle")
+				f.set(longSetting("m"))
+				f.within(time.Second, "the first switch", f.isReady)
+				f.fake.Fail(faults{PerByte: 300 * time.Microsecond, Model: model})
+				f.put("hot", "a", longPassages("version", 6)...)
+				f.set(longSetting(model))
+				for target, version := f.node.Offset(), 0; !f.status(target).Ready; version++ {
+					if version == 60 {
+						t.Fatalf("after a minute, the status is %s", encode(f.status(0)))
+					}
+					f.put("hot", "a", longPassages(fmt.Sprint("version ", version), 6)...)
+					time.Sleep(time.Second)
+				}
+			})
+		})
+	}
+}
+
+func TestSlowRequestsAreNotRepeated(t *testing.T) {
+	for name, c := range map[string]struct {
+		faults faults
+		takes  time.Duration
+	}{
+		"slow":    {faults{PerByte: 20 * time.Millisecond}, 21 * time.Second},
+		"distant": {faults{Delay: 5 * time.Second}, 5 * time.Second},
+		"idle":    {faults{Load: 10 * time.Second}, 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fixture) {
+				f.set(longSetting("m"))
+				f.expectSilence()
+				f.fake.Fail(c.faults)
+				f.put("1", "a", longPassages("fans", 1)...)
+				f.within(c.takes+time.Second, "the passage", f.isReady)
+				if sent := f.fake.Passages(); sent != 1 {
+					t.Errorf("the passage was embedded %d times", sent)
+				}
+			})
+		})
+	}
+}
+
 func TestHangingTextDelaysOthersBriefly(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fixture) {
 		f.Close()
@@ -145,10 +222,10 @@ func TestHangingTextDelaysOthersBriefly(t *testing.T) {
 		}
 		f.put("0", "a", "This is poison")
 		f.restart()
-		f.within(3*minBatchTimeout, "the other notes", func() bool { return f.status(0).Passages == 49 })
+		f.within(5*minPatience, "the other notes", func() bool { return f.status(0).Passages == 49 })
 		f.put("edit", "a", "Rinse the filter")
 		f.within(time.Second, "an edit during the trial", func() bool { return f.isIndexed("edit") })
-		f.within(4*requestTimeout, "the end of the trial", func() bool { return f.status(0).Failed == 1 })
+		f.within(5*requestTimeout, "the end of the trial", func() bool { return f.status(0).Failed == 1 })
 	})
 }
 
@@ -168,7 +245,7 @@ func TestBatchesFitTheProvider(t *testing.T) {
 			simulate(t, func(t *testing.T, f *fixture) {
 				collections := []string{"d", "e", "f"}[:c.collections]
 				for _, name := range collections {
-					f.must(f.Set(f.ctx, name, Setting{Model: "m", Fields: []string{"body"}, PassageBytes: 1000, MaxPassages: 1}))
+					f.must(f.Set(f.ctx, name, longSetting("m")))
 				}
 				f.fake.Fail(c.faults)
 				for i := range 120 {

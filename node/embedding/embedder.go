@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -25,6 +27,11 @@ type embedder struct {
 
 	size  batchSize
 	speed speed
+	// last is the latest successful batch, until learnSpeed has used it.
+	last struct {
+		bytes int
+		took  time.Duration
+	}
 	// overdue holds the ids of the passages in the last batch that has timed out. They are sent one at a time, because
 	// halving the batch would wait for another timeout at each step.
 	overdue map[string]bool
@@ -41,6 +48,9 @@ func newEmbedder(p *provider, x *index, l lane, s *slots, shared *pause) *embedd
 // Every batch includes the probe, so no vector of another model is ever stored.
 func (e *embedder) embed(ctx context.Context, passages []passage, results *providerResults) *providerError {
 	for began := time.Now(); len(passages) > 0; {
+		if len(passages) > 1 {
+			e.learnSpeed(ctx)
+		}
 		batch := e.nextBatch(passages)
 		finished, outage := e.embedBatch(ctx, batch, results)
 		if outage != nil {
@@ -85,14 +95,14 @@ func (e *embedder) embedBatch(
 		texts = append(texts, e.input(p))
 		bytes += p.size()
 	}
-	reply, failure := e.request(ctx, e.speed.timeout(), append(texts, probeText)...)
+	reply, failure := e.request(ctx, e.speed.patience(), append(texts, probeText)...)
 	switch {
 	case failure == nil:
 		for i, p := range batch {
 			results.vectors[p.id] = reply.vectors[i]
 		}
 		e.size.succeeded(len(batch))
-		e.learnSpeed(ctx, bytes, reply.took)
+		e.last.bytes, e.last.took = bytes, reply.took
 		return true, nil
 	case !failure.blamesTexts():
 		if e.pause.isRunning() { // Waiting has not helped, so a quota may be smaller than the batch.
@@ -125,10 +135,16 @@ func (e *embedder) embedBatch(
 	return false, nil
 }
 
-func (e *embedder) learnSpeed(ctx context.Context, bytes int, took time.Duration) {
+// learnSpeed adjusts the speed to the last batch. That may take a request, so it waits until a batch has to be sized.
+func (e *embedder) learnSpeed(ctx context.Context) {
+	bytes, took := e.last.bytes, e.last.took
+	if bytes == 0 {
+		return
+	}
+	e.last.bytes = 0
 	if e.speed.needsOverhead(bytes, took) {
 		took -= e.slots.overheadOf(ctx, e.index.Setting.Model, func() time.Duration {
-			probe, _ := e.send(ctx, e.speed.timeout(), freshProbe()) // A failure counts as no overhead.
+			probe, _ := e.send(ctx, requestTimeout, freshProbe()) // A failure counts as no overhead.
 			return probe.took
 		})
 	}
@@ -145,18 +161,23 @@ type reply struct {
 }
 
 // request sends one request, as soon as the pause has ended and a slot is free.
-func (e *embedder) request(ctx context.Context, timeout time.Duration, texts ...string) (reply, *providerError) {
+func (e *embedder) request(ctx context.Context, patience time.Duration, texts ...string) (reply, *providerError) {
 	if !e.pause.wait(ctx) || e.slots.running.Acquire(ctx, 1) != nil {
 		return reply{}, failed(unreachable, "the work has stopped")
 	}
 	defer e.slots.running.Release(1)
-	return e.send(ctx, timeout, texts...)
+	return e.send(ctx, patience, texts...)
 }
 
-// send sends one request at once.
-func (e *embedder) send(ctx context.Context, timeout time.Duration, texts ...string) (reply, *providerError) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+// send sends one request at once. It gives up early if the request is stuck; see cancelIfStuck.
+func (e *embedder) send(ctx context.Context, patience time.Duration, texts ...string) (reply, *providerError) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	if patience < requestTimeout {
+		defer time.AfterFunc(patience, func() { e.cancelIfStuck(ctx, patience, giveUp) }).Stop()
+	}
 	began := time.Now()
 	vectors, err := e.provider.embed(ctx, e.index, texts...)
 	if err != nil {
@@ -166,4 +187,13 @@ func (e *embedder) send(ctx context.Context, timeout time.Duration, texts ...str
 	took := time.Since(began)
 	e.speed.answered(took)
 	return reply{vectors, took}, nil
+}
+
+// cancelIfStuck is called for an overdue request with the context ctx. If the provider answers a later request, and
+// still leaves this one waiting, it probably hangs on one of its texts. A provider that is merely slow, or is loading
+// its model, answers the earlier request first.
+func (e *embedder) cancelIfStuck(ctx context.Context, patience time.Duration, cancel context.CancelCauseFunc) {
+	if _, err := e.provider.embed(ctx, e.index, freshProbe()); err == nil && task.Sleep(ctx, patience) {
+		cancel(context.DeadlineExceeded)
+	}
 }

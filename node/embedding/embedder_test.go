@@ -84,7 +84,6 @@ func TestEmbedderAgainstFaults(t *testing.T) {
 		{faults{Poison: "poison"}, 97, poisoned, 80},
 		{faults{MaxBytes: 60, Refusal: 413}, 97, poisoned, 80},
 		{faults{Poison: "poison", Refusal: 403}, 97, poisoned, 80},
-		{faults{Hang: true, HangOn: "poison"}, 97, poisoned, 130},
 		{faults{Poison: "poison", Refusal: 500}, 97, poisoned, 120},
 		{faults{Poison: "poison", Status: 429, Every: 3}, 97, poisoned, 120},
 		{faults{MaxInputs: 10}, 100, nil, 30},

@@ -25,7 +25,7 @@ func (b *builder) reasonToHold(ctx context.Context) (string, error) {
 		return "", err
 	}
 	err = b.eachFate(ctx, b.index.source.Active.manifestPrefix(), func(f fate) error {
-		if f != neverAnswered {
+		if f != irrelevant {
 			answered++
 		}
 		if f == stillAnswered {
@@ -52,7 +52,7 @@ func (b *builder) reasonToHold(ctx context.Context) (string, error) {
 type fate int
 
 const (
-	neverAnswered fate = iota // The active index has no passage of it.
+	irrelevant fate = iota // The active index has no passage of it, or both indexes have only its title.
 	stillAnswered
 	refusedByProvider // At least half of its passages are refused, and more than in the active index.
 	lost              // The next index has none of its text for another reason.
@@ -78,23 +78,23 @@ func (b *builder) eachFate(ctx context.Context, prefix string, visit func(fate) 
 func (b *builder) fateOf(ctx context.Context, id string) (fate, error) {
 	before, err := b.readCoverage(ctx, b.index.source.Active, id)
 	if err != nil || len(before.fields) == 0 {
-		return neverAnswered, err
+		return irrelevant, err
 	}
 	after, err := b.readCoverage(ctx, b.index, id)
 	if err != nil {
-		return neverAnswered, err
+		return irrelevant, err
 	}
 	// If the fields are misspelled, a title takes the place of the text, which must not pass for the document.
-	isText := func(field string) bool { return field != b.index.Setting.TitleField }
+	hadText := slices.ContainsFunc(before.fields, func(field string) bool { return field != b.index.Setting.TitleField })
 	switch {
 	case after.refused > before.refused && after.refused >= len(after.fields):
 		return refusedByProvider, nil
-	case len(after.fields) == 0:
-		return lost, nil
-	case slices.ContainsFunc(before.fields, isText) && !slices.ContainsFunc(after.fields, b.index.Setting.embeds):
+	case slices.ContainsFunc(after.fields, b.index.Setting.embeds):
+		return stillAnswered, nil
+	case hadText || len(after.fields) == 0:
 		return lost, nil
 	}
-	return stillAnswered, nil
+	return irrelevant, nil
 }
 
 // coverage describes the current passages of a document in an index.

@@ -129,7 +129,7 @@ func (p *provider) embed(ctx context.Context, x *index, texts ...string) ([][]fl
 			vectors, err = nil, errOtherModel
 		}
 	}
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && !errors.Is(context.Cause(ctx), context.Canceled) {
 		p.failures.Add(1)
 	}
 	if provesWorking(err) {

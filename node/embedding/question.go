@@ -87,9 +87,11 @@ func (s *Service) questionVector(ctx context.Context, x *index, text string) []f
 	if err != nil || last.Error == errOtherModel.message {
 		return nil
 	}
+	isImpatient := timeLeft(ctx) < questionTimeout/2
 	vector, failure := s.embedQuestion(ctx, x, text)
-	// A rejected question and an asker who has left say nothing about the provider.
-	if failure == nil || failure.cause != rejected && last.Error == "" && !errors.Is(ctx.Err(), context.Canceled) {
+	// A rejected question says nothing about the provider, and neither does an asker who has left early.
+	hasLeft := errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && isImpatient
+	if failure == nil || failure.cause != rejected && !hasLeft && last.Error == "" {
 		s.noteQuestion(x, stored, failure)
 	}
 	return vector

@@ -10,8 +10,9 @@ import (
 
 // job names a document that may differ from the index, and therefore has to be reconciled with it.
 type job struct {
-	id   string
-	done uint64 // the offset up to which the changes of the document are dealt with
+	id     string
+	done   uint64 // the offset up to which the changes of the document are dealt with
+	isBulk bool   // whether the document has changed in a transaction with others, or comes from a sweep
 }
 
 // jobList holds the first job of each document. The zero value is empty.
@@ -72,10 +73,11 @@ type need struct {
 }
 
 // A group holds the documents that probably come from the same writer. The event log does not name writers, but a
-// tenant's documents share their filter fields, and an import rarely mixes new documents with edits.
+// tenant's documents share their filter fields, and an import tends to write only new documents or only edits, in bulk.
 type group struct {
 	filter uint64 // a hash of the filter fields
 	isEdit bool
+	inBulk bool
 }
 
 // waiting is a document in the queue.
@@ -86,6 +88,14 @@ type waiting struct {
 	turn    uint64
 	changed uint64 // the offset before its last change
 	backlog int    // see byBacklog
+	goal    *goal  // nil before the document's first turn, and after each goal that it has reached
+}
+
+// goal lets the offset of a document advance although it changes faster than it is embedded. Once none of the passages
+// is missing any more, whether embedded, refused or replaced, the changes up to position are dealt with.
+type goal struct {
+	position uint64
+	passages map[string]bool
 }
 
 // queue holds the documents that wait for the provider. It exists only in memory, because the next holder of the lease
@@ -95,6 +105,7 @@ type queue struct {
 	sorted   [lanes][orders]*btree.BTreeG[*waiting]
 	backlogs map[group]int // the number of waiting passages in each group
 	passages int           // the sum of backlogs
+	arrived  int           // counts the passages that have ever been added
 	lastTurn uint64
 }
 
@@ -115,14 +126,17 @@ func (q *queue) isEmpty(l lane) bool { return q.sorted[l][byTurn].Len() == 0 }
 
 // add notes the need of a document. A document that is queued already keeps its turn and its offset.
 func (q *queue) add(j job, n need) {
+	n.inBulk = j.isBulk
 	w := q.remove(j.id)
 	switch {
 	case w == nil:
+		q.arrived += n.passages
 		w = &waiting{job: j, need: n, turn: q.nextTurn(), changed: j.done}
 		w.backlog = q.backlogOf(n)
 	case j.done > w.changed || n.content != w.content:
 		if n.content != w.content {
 			w.lane = mainLane
+			q.arrived += max(n.passages-w.passages, 1)
 		}
 		w.need, w.changed = n, max(j.done, w.changed)
 		w.isEdit = true
@@ -181,14 +195,34 @@ func (q *queue) count(g group, passages int) {
 	}
 }
 
-// requeue ends the turn of a document if it is queued, and raises its offset to j.done. If suspect is true, it also
-// moves the document to the trial lane.
-func (q *queue) requeue(j job, suspect bool) {
-	w := q.remove(j.id)
+// goalOf returns the goal of a document, and sets it to the given passages if the document has none. All changes up to
+// position must have been applied before the passages were found missing.
+func (q *queue) goalOf(id string, position uint64, missing []passage) *goal {
+	w := q.byID[id]
+	if w != nil && w.goal != nil {
+		return w.goal
+	}
+	g := &goal{position, make(map[string]bool, len(missing))}
+	for _, p := range missing {
+		g.passages[p.id] = true
+	}
+	if w != nil {
+		w.goal = g
+	}
+	return g
+}
+
+// requeue ends the turn of a document if it is queued. reached is its goal if it has reached that, or else nil. If
+// suspect is true, requeue also moves the document to the trial lane.
+func (q *queue) requeue(id string, reached *goal, suspect bool) {
+	w := q.remove(id)
 	if w == nil {
 		return
 	}
-	w.done, w.turn = max(j.done, w.done), q.nextTurn()
+	w.turn = q.nextTurn()
+	if reached != nil {
+		w.done, w.goal = max(reached.position, w.done), nil
+	}
 	if suspect {
 		w.lane = trialLane
 	}

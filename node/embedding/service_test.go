@@ -156,6 +156,27 @@ func TestHitsAreTrueWithoutAWorker(t *testing.T) {
 	}
 }
 
+// TestOtherTenantsDoNotAffectScores has other tenants make a stop word look rare.
+func TestOtherTenantsDoNotAffectScores(t *testing.T) {
+	f := newFixture(t, nil)
+	f.put("1", "a", "If the pump rattles", "Guests park outside")
+	where, _ := filter.Parse([]byte(`{"tenant":"a"}`))
+	scores := func() (all []float64) {
+		f.ready()
+		answer, err := f.Ask(f.ctx, "c", &Question{Text: "what if", Filter: where, Limit: 2, PerDocument: 2}, node.Read{})
+		f.must(nil, err)
+		for _, hit := range answer.Hits {
+			all = append(all, hit.Score)
+		}
+		return all
+	}
+	alone := scores()
+	f.put("2", "b", paragraphs("films", 200)...)
+	if got := scores(); len(alone) != 2 || !slices.Equal(got, alone) {
+		t.Errorf("the scores are %v, but were %v without the other tenant", got, alone)
+	}
+}
+
 // TestUndoneChangeIsNotReady covers a builder that has seen a delete, but has not yet removed the passage.
 func TestUndoneChangeIsNotReady(t *testing.T) {
 	f := newFixture(t, nil)

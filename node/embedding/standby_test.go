@@ -1,10 +1,12 @@
 package embedding
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/nodetest"
 )
 
@@ -64,6 +66,14 @@ func TestFailingQuestionsWriteOnce(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fixture) {
 		f.put("1", "a", "Rinse the filter")
 		f.expectSilence()
+		f.fake.Fail(faults{Delay: 200 * time.Millisecond})
+		impatient, cancel := context.WithTimeout(f.ctx, 100*time.Millisecond)
+		defer cancel()
+		f.must(f.Ask(impatient, "c", &Question{Text: "filter", Limit: 1, PerDocument: 1}, node.Read{}))
+		time.Sleep(checkInterval)
+		if s := f.status(0); s.Error != "" {
+			t.Errorf("an impatient asker has caused the error %q", s.Error)
+		}
 		for _, c := range []struct {
 			faults faults
 			want   string

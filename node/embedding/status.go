@@ -116,7 +116,7 @@ func (s *Service) progressOf(ctx context.Context, x *index) (*Progress, error) {
 		return nil, err
 	}
 	if short := s.node.Reserves.Shortages(); p.Queued > 0 && (short["memory"] || short["disk"]) {
-		p.Error = "the memory or the disk has no room for more passages" // It has none for a report either.
+		p.Error = "the memory or the disk has no room for more passages"
 	}
 	questions, err := s.readQuestionFailure(ctx, x)
 	if err != nil {
@@ -220,7 +220,8 @@ func (x *index) changesIn(batch event.Batch) iter.Seq2[job, *event.Event] {
 		prefix := x.documentPrefix()
 		for _, e := range batch.Events {
 			id, ok := strings.CutPrefix(string(e.Key), prefix)
-			if ok && e.Type != record.StateTouched && !yield(job{id, e.Offset - 1}, e) {
+			j := job{id: id, done: e.Offset - 1, isBulk: e.TxLast > e.TxFirst}
+			if ok && e.Type != record.StateTouched && !yield(j, e) {
 				return
 			}
 		}
@@ -247,7 +248,7 @@ func (s *Service) pendingDocuments(ctx context.Context, x *index, done uint64) (
 				return err
 			}
 			if !d.isEmpty() {
-				waiting.add(job{id, done})
+				waiting.add(job{id: id, done: done})
 			}
 		}
 		return nil

@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// A switch stops waiting for an empty queue once the queue has failed to shrink beside users' writes in
-	// maxSetbacks periods of setbackPeriod.
-	maxSetbacks   = 5
-	setbackPeriod = 2 * time.Second
+	// Under steady writes, the queue may never be empty. A switch then ends after keptUpPeriods in a row in which the
+	// provider has kept up with the writes, or after setbackPeriods in all in which it has not reduced the queue.
+	period         = 2 * time.Second
+	keptUpPeriods  = 3
+	setbackPeriods = 10
 
 	// reviewShare limits the time that is spent on reviewing a held switch to 1/reviewShare.
 	reviewShare = 10
@@ -71,7 +72,7 @@ func (b *builder) setHold(h hold) {
 }
 
 // catchUp waits until the next index has the documents that existed at the beginning of the switch, then until it has
-// those that were written meanwhile, and then until its queue is empty or stops shrinking.
+// those that were written meanwhile, and then until its queue is empty or the writes prove steady.
 func (b *builder) catchUp(ctx context.Context) error {
 	if err := b.awaitProgress(ctx, func(p progress) bool { return p.done > 0 }); err != nil {
 		return err
@@ -80,21 +81,49 @@ func (b *builder) catchUp(ctx context.Context) error {
 	if err := b.awaitProgress(ctx, func(p progress) bool { return p.done >= goal }); err != nil {
 		return err
 	}
-	setbacks, before, periodBegan := 0, b.progress(), time.Now()
+	trend := writeTrend{before: b.progress(), began: time.Now()}
 	return b.awaitProgress(ctx, func(p progress) bool {
-		if time.Since(periodBegan) >= setbackPeriod {
-			if p.changed > before.changed && p.passages >= before.passages {
-				setbacks++
-			}
-			before, periodBegan = p, time.Now()
+		if trend.isSteady(p) {
+			return true
 		}
 		if p.queued > 0 {
-			return setbacks >= maxSetbacks && p.problem == ""
+			return false
 		}
 		// The queue may be empty only because the changes that the active index has are not yet examined.
 		active, _ := b.readReport(ctx, b.index.source.Active)
 		return p.position >= active.Done
 	})
+}
+
+// writeTrend compares the writes with the progress of the provider, in periods.
+type writeTrend struct {
+	before           progress // at the beginning of the period
+	began            time.Time
+	keptUp, setbacks int
+}
+
+// isSteady reports whether writes go on in such a way that waiting for an empty queue has no prospect. It is false
+// unless p ends a period in which passages have arrived and the provider has worked.
+func (t *writeTrend) isSteady(p progress) bool {
+	if time.Since(t.began) < period {
+		return false
+	}
+	arrived, growth := p.arrived-t.before.arrived, p.passages-t.before.passages
+	t.before, t.began = p, time.Now()
+	if arrived == 0 || p.problem != "" {
+		t.keptUp = 0
+		return false
+	}
+	if embedded := arrived - growth; p.passages <= embedded {
+		t.keptUp++
+	} else {
+		t.keptUp = 0
+	}
+	if growth < 0 {
+		return t.keptUp >= keptUpPeriods
+	}
+	t.setbacks++
+	return t.keptUp >= keptUpPeriods || t.setbacks >= setbackPeriods
 }
 
 // awaitReview waits until the next index has changes that the reason for its hold does not take into account.

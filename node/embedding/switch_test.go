@@ -66,6 +66,25 @@ func TestSlipsAreHeld(t *testing.T) {
 	}
 }
 
+func TestTitleAloneEndsNoHold(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		setting := testSetting("m")
+		setting.TitleField = "title"
+		f.set(setting)
+		f.putJSON("empty", `{"title":"To do","body":""}`)
+		f.within(time.Second, "the first switch", f.isReady)
+		setting.Model = "other"
+		f.set(setting)
+		f.within(time.Second, "a switch of nothing but titles", f.isReady)
+
+		f.putJSON("note", `{"title":"Pumps","body":"Rinse the filter"}`)
+		f.within(time.Second, "the note", f.isReady)
+		setting.Fields = []string{"bdoy"}
+		f.set(setting)
+		f.within(time.Second, "the hold", f.isHeld)
+	})
+}
+
 func TestHoldEndsWithItsCause(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fixture) {
 		f.put("1", "a", "Rinse the filter")
@@ -97,20 +116,40 @@ func TestHoldEndsWithItsCause(t *testing.T) {
 }
 
 func TestSwitchWaitsForDocumentsWrittenMeanwhile(t *testing.T) {
-	for _, delay := range []time.Duration{0, 2 * time.Second, 4 * time.Second} {
-		t.Run(fmt.Sprint("after ", delay), func(t *testing.T) {
+	for name, c := range map[string]struct {
+		delay, interval time.Duration // before the first of the documents, and between them
+		outage          bool
+	}{
+		"in the first round":  {},
+		"in the second round": {delay: 4 * time.Second},
+		"for 15 seconds":      {delay: 4 * time.Second, interval: time.Second / 2},
+		"before an outage":    {delay: 4 * time.Second, outage: true},
+	} {
+		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, f *fixture) {
 				f.put("old", "a", paragraphs("fans", 15)...)
 				f.within(time.Second, "the first build", f.isReady)
-				f.fake.Fail(faults{PerByte: 5 * time.Millisecond, Model: "slow"})
+				slow := faults{PerByte: 5 * time.Millisecond, Model: "slow"}
+				f.fake.Fail(slow)
 				f.set(testSetting("slow"))
+				time.Sleep(200 * time.Millisecond)
 				f.put("early", "a", paragraphs("valves", 50)...)
-				time.Sleep(delay)
+				time.Sleep(c.delay)
 				if f.status(0).Next == nil {
 					t.Fatal("the switch has ended before the documents are written")
 				}
 				for i := range 30 {
 					f.put(fmt.Sprint(i), "a", paragraphs("pumps", 10)...)
+					time.Sleep(c.interval)
+				}
+				if c.outage {
+					time.Sleep(12 * time.Second)
+					f.fake.Fail(faults{Status: 429, Model: "slow"})
+					for i := range 60 {
+						f.putJSON("counter", fmt.Sprintf(`{"n":%d}`, i))
+						time.Sleep(time.Second)
+					}
+					f.fake.Fail(slow)
 				}
 				f.within(time.Minute, "the switch", func() bool { return f.status(0).Next == nil })
 				if s := f.status(0); s.Passages != 365 || !s.Ready {
@@ -183,6 +222,11 @@ func TestFullNodeTakesTheLease(t *testing.T) {
 	f.Close()
 	f.fillMemory()
 	f.delete("1")
+	deleted := f.node.Offset()
 	f.restart()
 	f.await(func(s *Status) bool { return s.Passages == 0 })
+	testenv.Until(t, func() bool { // Without the report, the node would never give up the lease.
+		last, _ := f.readReport(f.ctx, f.active())
+		return last.Done >= deleted
+	})
 }

@@ -13,8 +13,10 @@ import (
 const (
 	// maxRequests is the number of requests of one lane that may run at a time, for all indexes together.
 	maxRequests = 4
-	// overheadAge is how long a measurement of the provider's overhead is used.
-	overheadAge = 30 * time.Second
+	// overheadAge is how long a measurement of the provider's overhead is used. A slow measurement is used for longer,
+	// so that measuring takes at most 1/overheadShare of the time.
+	overheadAge   = 30 * time.Second
+	overheadShare = 30
 
 	// The pause after a failure doubles from firstPause to lastPause, unless the provider asks for more.
 	firstPause = 100 * time.Millisecond
@@ -48,7 +50,8 @@ func (s *slots) overheadOf(ctx context.Context, model string, measure func() tim
 		return 0
 	}
 	defer s.measuring.Release(1)
-	if time.Since(s.overheads[model].measured) > overheadAge && s.running.Acquire(ctx, maxRequests) == nil {
+	last := s.overheads[model]
+	if time.Since(last.measured) > max(overheadAge, overheadShare*last.took) && s.running.Acquire(ctx, maxRequests) == nil {
 		defer s.running.Release(maxRequests)
 		s.overheads[model] = overhead{measure(), time.Now()}
 	}
