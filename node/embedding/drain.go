@@ -108,26 +108,34 @@ func (b *builder) takeTurns(
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, t := range turns {
-		var reached *goal
+		var done uint64
 		suspect := slices.ContainsFunc(t.wanted, func(p passage) bool { return results.suspects[p.id] })
+		for _, p := range t.wanted {
+			if !results.lacks(p) {
+				t.goal.effort--
+			}
+		}
 		switch {
 		case suspect:
 			b.queued[trialLane].Notify()
-		case !slices.ContainsFunc(t.owed, results.lacks):
-			reached = t.goal
+		case !slices.ContainsFunc(t.missing, results.lacks):
+			done = position // If the document is still queued, it has changed again.
+		case t.goal.effort <= 0 && !slices.ContainsFunc(t.missing[:t.owed], results.lacks):
+			done = t.goal.position
 		case outage == nil && results.lacks(t.wanted[0]):
 			continue // The time was up before its turn, so it keeps its place.
 		}
-		b.queue.requeue(jobs[i].id, reached, suspect)
+		b.queue.requeue(jobs[i].id, done, suspect)
 	}
 	return outage, nil
 }
 
 // turn is the work on one document in takeTurns.
 type turn struct {
-	goal   *goal
-	owed   []passage // the passages of the goal that are missing
-	wanted []passage // the passages to embed in this turn, beginning with owed
+	goal    *goal
+	missing []passage // the missing passages, beginning with those of the goal
+	owed    int       // the number of the goal's passages in missing
+	wanted  []passage // the first part of missing, which is embedded in this turn
 }
 
 func (b *builder) beginTurn(ctx context.Context, id string, position uint64, results *providerResults) (turn, error) {
@@ -142,13 +150,14 @@ func (b *builder) beginTurn(ctx context.Context, id string, position uint64, res
 	var later []passage
 	for _, p := range d.missing {
 		if t.goal.passages[p.id] {
-			t.owed = append(t.owed, p)
+			t.missing = append(t.missing, p)
 		} else {
 			later = append(later, p)
 		}
 	}
 	share := max(maxBatch, len(d.doc.passages)/maxTurns)
-	t.wanted = slices.Concat(t.owed, later)[:min(share, len(d.missing))]
+	t.owed, t.missing = len(t.missing), append(t.missing, later...)
+	t.wanted = t.missing[:min(share, len(t.missing))]
 	return t, nil
 }
 

@@ -189,6 +189,23 @@ func TestWaitsEndBesideAHotDocument(t *testing.T) {
 	}
 }
 
+func TestReplacedPassagesAreNoProgress(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		f.within(time.Second, "the first build", f.isReady)
+		f.fake.Fail(faults{Status: 503})
+		f.put("1", "a", paragraphs("pumps", 100)...)
+		target := f.node.Offset()
+		time.Sleep(2 * time.Second)
+		f.put("1", "a", paragraphs("fans", 100)...)
+		time.Sleep(15 * time.Second)
+		f.fake.Fail(faults{PerByte: time.Millisecond})
+		f.within(15*time.Second, "the first write", func() bool { return f.status(target).Ready })
+		if !f.isIndexed("1") {
+			t.Errorf("the first write is ready, but the status is %s", encode(f.status(0)))
+		}
+	})
+}
+
 func TestSlowRequestsAreNotRepeated(t *testing.T) {
 	for name, c := range map[string]struct {
 		faults faults

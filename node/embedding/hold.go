@@ -14,7 +14,7 @@ import (
 //
 // A few documents cannot hold a switch. Otherwise any user who may write one could prevent a change of the model.
 func (b *builder) reasonToHold(ctx context.Context) (string, error) {
-	var answered, kept, refused int
+	refused := 0
 	err := b.eachFate(ctx, b.index.failurePrefix(), func(f fate) error {
 		if f == refusedByProvider {
 			refused++
@@ -24,14 +24,13 @@ func (b *builder) reasonToHold(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	answered, fates := 0, map[fate]int{}
 	err = b.eachFate(ctx, b.index.source.Active.manifestPrefix(), func(f fate) error {
-		if f != irrelevant {
+		fates[f]++
+		if f != neverAnswered {
 			answered++
 		}
-		if f == stillAnswered {
-			kept++
-		}
-		if kept > 0 && answered >= 2*refused {
+		if fates[stillAnswered] > 0 && answered >= 2*refused {
 			return errEnough
 		}
 		return nil
@@ -39,21 +38,24 @@ func (b *builder) reasonToHold(ctx context.Context) (string, error) {
 	switch {
 	case errors.Is(err, errEnough):
 		return "", nil
-	case err != nil || answered == 0:
+	case err != nil:
 		return "", err
 	case answered < 2*refused:
 		return fmt.Sprintf("the provider has refused %d of the %d documents that the active setting answers",
 			refused, answered), nil
+	case fates[lost] > 0:
+		return "the next setting has none of the documents that the active setting answers", nil
 	}
-	return "the next setting has none of the documents that the active setting answers", nil
+	return "", nil
 }
 
 // fate is what a switch would do to a document.
 type fate int
 
 const (
-	irrelevant fate = iota // The active index has no passage of it, or both indexes have only its title.
+	neverAnswered fate = iota // The active index has no passage of it.
 	stillAnswered
+	onlyTitle         // Both indexes have only its title, which says nothing about the fields.
 	refusedByProvider // At least half of its passages are refused, and more than in the active index.
 	lost              // The next index has none of its text for another reason.
 )
@@ -78,11 +80,11 @@ func (b *builder) eachFate(ctx context.Context, prefix string, visit func(fate) 
 func (b *builder) fateOf(ctx context.Context, id string) (fate, error) {
 	before, err := b.readCoverage(ctx, b.index.source.Active, id)
 	if err != nil || len(before.fields) == 0 {
-		return irrelevant, err
+		return neverAnswered, err
 	}
 	after, err := b.readCoverage(ctx, b.index, id)
 	if err != nil {
-		return irrelevant, err
+		return neverAnswered, err
 	}
 	// If the fields are misspelled, a title takes the place of the text, which must not pass for the document.
 	hadText := slices.ContainsFunc(before.fields, func(field string) bool { return field != b.index.Setting.TitleField })
@@ -94,7 +96,7 @@ func (b *builder) fateOf(ctx context.Context, id string) (fate, error) {
 	case hadText || len(after.fields) == 0:
 		return lost, nil
 	}
-	return irrelevant, nil
+	return onlyTitle, nil
 }
 
 // coverage describes the current passages of a document in an index.

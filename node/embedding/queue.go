@@ -91,12 +91,17 @@ type waiting struct {
 	goal    *goal  // nil before the document's first turn, and after each goal that it has reached
 }
 
-// goal lets the offset of a document advance although it changes faster than it is embedded. Once none of the passages
-// is missing any more, whether embedded, refused or replaced, the changes up to position are dealt with.
+// goal lets the offset of a document advance although it changes faster than it is embedded. The changes up to
+// position are dealt with once none of the passages is missing any more. An edit can replace them all without any
+// progress, so the provider must also have embedded several times as many passages of the document.
 type goal struct {
 	position uint64
 	passages map[string]bool
+	effort   int // the number of passages that the provider still has to embed
 }
+
+// goalEffort lets a wait outlast two edits that replace all passages, such as changes of the title.
+const goalEffort = 3
 
 // queue holds the documents that wait for the provider. It exists only in memory, because the next holder of the lease
 // can find them again from report.Done. It must not be used concurrently.
@@ -202,7 +207,7 @@ func (q *queue) goalOf(id string, position uint64, missing []passage) *goal {
 	if w != nil && w.goal != nil {
 		return w.goal
 	}
-	g := &goal{position, make(map[string]bool, len(missing))}
+	g := &goal{position, make(map[string]bool, len(missing)), goalEffort * len(missing)}
 	for _, p := range missing {
 		g.passages[p.id] = true
 	}
@@ -212,16 +217,16 @@ func (q *queue) goalOf(id string, position uint64, missing []passage) *goal {
 	return g
 }
 
-// requeue ends the turn of a document if it is queued. reached is its goal if it has reached that, or else nil. If
-// suspect is true, requeue also moves the document to the trial lane.
-func (q *queue) requeue(id string, reached *goal, suspect bool) {
+// requeue ends the turn of a document if it is queued. Unless done is zero, it ends the document's goal, and raises its
+// offset to done. If suspect is true, it also moves the document to the trial lane.
+func (q *queue) requeue(id string, done uint64, suspect bool) {
 	w := q.remove(id)
 	if w == nil {
 		return
 	}
 	w.turn = q.nextTurn()
-	if reached != nil {
-		w.done, w.goal = max(reached.position, w.done), nil
+	if done > 0 {
+		w.done, w.goal = max(done, w.done), nil
 	}
 	if suspect {
 		w.lane = trialLane

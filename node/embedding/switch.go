@@ -105,16 +105,17 @@ type writeTrend struct {
 // isSteady reports whether writes go on in such a way that waiting for an empty queue has no prospect. It is false
 // unless p ends a period in which passages have arrived and the provider has worked.
 func (t *writeTrend) isSteady(p progress) bool {
-	if time.Since(t.began) < period {
+	arrived, growth := p.arrived-t.before.arrived, p.passages-t.before.passages
+	embedded := arrived - growth
+	if time.Since(t.began) < period || embedded <= 0 { // A period lasts until the provider has answered.
 		return false
 	}
-	arrived, growth := p.arrived-t.before.arrived, p.passages-t.before.passages
 	t.before, t.began = p, time.Now()
 	if arrived == 0 || p.problem != "" {
 		t.keptUp = 0
 		return false
 	}
-	if embedded := arrived - growth; p.passages <= embedded {
+	if p.passages <= embedded {
 		t.keptUp++
 	} else {
 		t.keptUp = 0

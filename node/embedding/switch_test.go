@@ -72,7 +72,9 @@ func TestTitleAloneEndsNoHold(t *testing.T) {
 		setting.TitleField = "title"
 		f.set(setting)
 		f.putJSON("empty", `{"title":"To do","body":""}`)
+		f.putJSON("refused", `{"title":"Poison"}`)
 		f.within(time.Second, "the first switch", f.isReady)
+		f.fake.Fail(faults{Poison: "Poison"})
 		setting.Model = "other"
 		f.set(setting)
 		f.within(time.Second, "a switch of nothing but titles", f.isReady)
@@ -158,6 +160,27 @@ func TestSwitchWaitsForDocumentsWrittenMeanwhile(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSwitchWaitsForADistantProvider has requests that take longer than a period, beside a trickle of writes.
+func TestSwitchWaitsForADistantProvider(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		f.put("old", "a", paragraphs("fans", 15)...)
+		f.within(time.Second, "the first build", f.isReady)
+		f.fake.Fail(faults{Delay: 5 * time.Second, Model: "slow"})
+		f.set(testSetting("slow"))
+		time.Sleep(200 * time.Millisecond)
+		f.put("early", "a", paragraphs("valves", 150)...)
+		time.Sleep(20 * time.Second)
+		f.put("late", "a", paragraphs("pumps", 600)...)
+		for i := 0; i < 200 && f.status(0).Next != nil; i++ {
+			f.put(fmt.Sprint(i), "a", "Rinse the filter")
+			time.Sleep(2 * time.Second)
+		}
+		if s := f.status(0); s.Next != nil || s.Passages < 765 {
+			t.Errorf("the status is %s", encode(s))
+		}
+	})
 }
 
 func TestSwitchEndsUnderSteadyWrites(t *testing.T) {
