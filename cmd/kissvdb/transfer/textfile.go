@@ -89,17 +89,28 @@ func decodeText(content []byte, fallback encoding.Encoding) (text string, err er
 	case wide != nil:
 		text, err = decodeWide(text, wide)
 	case utf8.ValidString(text):
-	case fallback == nil:
+	case fallback == nil || strings.HasPrefix(text, byteOrderMark):
 		err = errNotUTF8
 	default:
 		if text, err = fallback.NewDecoder().String(text); strings.ContainsRune(text, utf8.RuneError) {
 			err = errors.New("the text is neither Unicode nor in the --encoding")
 		}
 	}
-	if strings.ContainsRune(text, 0) {
+	if isBinary(text) {
 		return "", errNotText
 	}
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, byteOrderMark)), err
+}
+
+// isBinary reports whether text has a NUL, or as many control characters as UTF-16 that was not recognized.
+func isBinary(text string) bool {
+	controls := 0
+	for _, r := range text {
+		if unicode.IsControl(r) && !unicode.IsSpace(r) {
+			controls++
+		}
+	}
+	return strings.ContainsRune(text, 0) || 3*controls > len(text)
 }
 
 // decodeWide decodes UTF-16 or UTF-32. Binary data can begin like these, and the decoders accept any bytes.
@@ -110,8 +121,8 @@ func decodeWide(content string, charset encoding.Encoding) (string, error) {
 	}
 	encoded, err := charset.NewEncoder().String(text)
 	marked := strings.HasPrefix(text, byteOrderMark)
-	isBinary := func(r rune) bool { return !marked && unicode.IsControl(r) && !unicode.IsSpace(r) }
-	if err != nil || encoded != content || strings.ContainsFunc(text, isBinary) {
+	isControl := func(r rune) bool { return !marked && unicode.IsControl(r) && !unicode.IsSpace(r) }
+	if err != nil || encoded != content || strings.ContainsFunc(text, isControl) {
 		return "", errNotText
 	}
 	return text, nil
