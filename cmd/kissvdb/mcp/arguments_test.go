@@ -69,7 +69,12 @@ func TestBlanksAreAbsent(t *testing.T) {
 		for item, content := range map[string]string{`"key":"new"`: `"value":7`, `"collection":"d","id":"1"`: `"doc":{"n":7}`} {
 			a.call("put", a.filled("put", "{"+item+","+content+"}", blank))
 			a.call("get", "{"+item+"}", content)
-			a.call("delete", a.filled("delete", "{"+item+"}", blank), `"deleted":true`)
+			if blank[0] == '0' {
+				a.call("delete", a.filled("delete", "{"+item+"}", blank), `"error":"revision_mismatch"`)
+				a.call("delete", "{"+item+"}", `"deleted":true`)
+			} else {
+				a.call("delete", a.filled("delete", "{"+item+"}", blank), `"deleted":true`)
+			}
 		}
 	}
 }
@@ -92,7 +97,7 @@ func TestRevisionZeroOnlyCreates(t *testing.T) {
 	for _, blank := range blanks {
 		var wanted []string
 		if blank[0] == '0' {
-			wanted = []string{`"error":"revision_mismatch"`, "give the revision that get returns"}
+			wanted = []string{`"error":"revision_mismatch"`, "Give the revision that get returns"}
 		}
 		a.call("put", a.filled("put", `{"key":"k","value":2}`, blank), wanted...)
 	}

@@ -18,16 +18,25 @@ func (s *Server) put(ctx context.Context, a *arguments) (result, error) {
 		return nil, err
 	}
 	options := []client.PutOption{client.KeepTTL()}
-	// The application may have filled in a 0 as a blank, but to ignore it could overwrite data.
-	onlyCreates := bytes.ContainsRune(a.blank["if_revision"], '0')
-	if a.IfRevision != 0 || onlyCreates {
+	if a.isConditional() {
 		options = append(options, client.IfRevision(a.IfRevision))
 	}
 	written, err := s.store(ctx, a, content, options)
-	if onlyCreates && errors.Is(err, client.ErrRevisionMismatch) {
-		err = advise(err, "With if_revision 0, put only creates. To replace the item, give the revision that get returns.")
+	return written, a.explainMismatch(err)
+}
+
+// isConditional reports whether a write has if_revision. The application may have filled in a 0 as a blank, but to
+// ignore it could destroy data.
+func (a *arguments) isConditional() bool {
+	return a.IfRevision != 0 || bytes.ContainsRune(a.blank["if_revision"], '0')
+}
+
+// explainMismatch adds advice to the error of a write whose if_revision of 0 may be a blank.
+func (a *arguments) explainMismatch(err error) error {
+	if a.IfRevision == 0 && errors.Is(err, client.ErrRevisionMismatch) {
+		return advise(err, "An if_revision of 0 means that the item must not exist. Give the revision that get returns.")
 	}
-	return written, err
+	return err
 }
 
 // content returns what put stores. A blank is the content if the item needs that argument.
@@ -62,19 +71,19 @@ func (s *Server) delete(ctx context.Context, a *arguments) (result, error) {
 		return nil, err
 	}
 	var options []client.DeleteOption
-	if a.IfRevision != 0 {
+	if a.isConditional() {
 		options = append(options, client.IfRevision(a.IfRevision))
 	}
 	if a.Key != "" {
 		deleted, err := s.Client.Delete(ctx, a.Key, options...)
-		return result{"deleted": deleted}, err
+		return result{"deleted": deleted}, a.explainMismatch(err)
 	}
 	deleted, err := s.Client.Documents(a.Collection).Delete(ctx, a.ID, options...)
 	outcome := result{"deleted": deleted}
 	if err == nil && !deleted {
 		outcome.addNote(s.explainEmpty(ctx, a.Collection))
 	}
-	return outcome, err
+	return outcome, a.explainMismatch(err)
 }
 
 func (s *Server) execute(ctx context.Context, a *arguments) (result, error) {
