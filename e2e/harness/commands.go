@@ -7,7 +7,7 @@ import (
 )
 
 // Output runs a command that must succeed, and returns its standard output.
-func Output(t *testing.T, cmd *exec.Cmd) string {
+func Output(t testing.TB, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := cmd.Output()
 	if exit, ok := err.(*exec.ExitError); ok {

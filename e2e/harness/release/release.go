@@ -17,7 +17,7 @@ var last = flag.String("release", "", "the commit of the last release, which ena
 type Tree struct{ Source, Bin string }
 
 // Build builds the programs kissvdb and e2e/compose from the given source directory.
-func Build(t *testing.T, source string) Tree {
+func Build(t testing.TB, source string) Tree {
 	v := Tree{source, t.TempDir()}
 	harness.Output(t, exec.Command("go", "-C", source, "build", "-o", v.Bin, "./cmd/kissvdb", "./e2e/compose"))
 	return v
@@ -29,12 +29,15 @@ func Current(t testing.TB) Tree { return Tree{Bin: filepath.Dir(harness.Program(
 // Program returns the path of the kissvdb binary.
 func (v Tree) Program() string { return filepath.Join(v.Bin, "kissvdb") }
 
+// Given reports whether the flag -release is set.
+func Given() bool { return *last != "" }
+
 // BuildLast builds the last release, or skips the test.
-func BuildLast(t *testing.T) Tree { return BuildCommit(t, *last) }
+func BuildLast(t testing.TB) Tree { return BuildCommit(t, *last) }
 
 // BuildCommit builds an earlier commit. It skips the test without -release, because it needs the history.
-func BuildCommit(t *testing.T, commit string) Tree {
-	if *last == "" {
+func BuildCommit(t testing.TB, commit string) Tree {
+	if !Given() {
 		t.Skip("needs -release")
 	}
 	source := filepath.Join(harness.BuildDir(), commit) // With the same path, later tests find the build in Go's cache.
