@@ -17,6 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/corpus"
+	"github.com/kissvdb/kissvdb/e2e/harness/release"
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 )
 
@@ -38,18 +39,23 @@ type askBench struct {
 }
 
 // BenchmarkAsk measures the embedding of documents and the questions to them. For comparison, clients upload the
-// same passages with their vectors to another cluster.
+// same passages with their vectors to another cluster. With -release, it also measures the last release.
 func BenchmarkAsk(b *testing.B) {
 	b.Run("uploads", func(b *testing.B) {
-		a := startAskBench(b)
+		a := startAskBench(b, harness.Program(b))
 		a.besideBystanders(b, a.upload)
 	})
 	b.Run("embedded", func(b *testing.B) {
-		a := startAskBench(b)
+		a := startAskBench(b, harness.Program(b))
 		b.Run("build", func(b *testing.B) { a.besideBystanders(b, a.embed) })
 		b.Run("question", a.question)
 		b.Run("write", a.write)
 		b.Run("edit", a.edit)
+	})
+	b.Run("release", func(b *testing.B) {
+		a := startAskBench(b, release.BuildLast(b).Program())
+		b.Run("build", func(b *testing.B) { a.besideBystanders(b, a.embed) })
+		b.Run("question", a.question)
 	})
 }
 
@@ -60,10 +66,14 @@ func failOn(b *testing.B, err error) {
 	}
 }
 
-func startAskBench(b *testing.B) *askBench {
+func startAskBench(b *testing.B, program string) *askBench {
 	a := &askBench{texts: corpus.NewGenerator()}
 	a.provider, a.providerURL = harness.ServeProvider(b, askDimensions)
-	a.Processes = harness.StartProcesses(b, 3, "--embed-url", a.providerURL)
+	a.Processes = harness.NewProcesses(b, 3, "--embed-url", a.providerURL)
+	for _, p := range a.Nodes() {
+		p.SetProgram(program)
+	}
+	a.Start()
 	b.Cleanup(a.KillAll)
 	db, err := client.Open(client.Config{Endpoints: a.URLs()})
 	failOn(b, err)
