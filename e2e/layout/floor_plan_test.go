@@ -113,6 +113,7 @@ var floorPlan = map[string][]string{
 	"e2e/thirdparty":            {},
 	"e2e/thirdparty/mcp":        {},
 	"e2e/thirdparty/migrations": {},
+	"e2e/thirdparty/models":     {},
 	"e2e/upgrade":               {},
 	"e2e/web":                   {},
 
@@ -283,7 +284,7 @@ var testImports = map[string][]string{
 	"e2e/application":      {"api/client", "e2e/harness"},
 	"e2e/benchmarks/speed": {
 		"api/access", "api/client", "api/client/clienttest", "api/openid/openidtest", "cmd/kissvdb/bench", "e2e/harness",
-		"e2e/harness/corpus", "e2e/harness/sets", "fsm/record", "node/embedding/embeddingtest",
+		"e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "fsm/record", "node/embedding/embeddingtest",
 	},
 	"e2e/clients": {
 		"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node",
@@ -325,6 +326,9 @@ var testImports = map[string][]string{
 	},
 	"e2e/thirdparty/mcp":        {"e2e/harness", "e2e/thirdparty", "node/embedding/embeddingtest"},
 	"e2e/thirdparty/migrations": {"api/client/sqldriver", "e2e/harness", "e2e/thirdparty"},
+	"e2e/thirdparty/models": {
+		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "internal/ports",
+	},
 	"e2e/upgrade": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
 		"e2e/harness/wan", "fsm/record", "internal/task",
