@@ -61,7 +61,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(content)
-	for _, table := range append(plan("", "", "", fullSize), table{name: "machine"}) {
+	for _, table := range append(plan("", inputs{}, fullSize), table{name: "machine"}) {
 		if text, err = replaceTable(text, table.name, "replaced\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func TestPage(t *testing.T) {
 }
 
 func TestOnlyNeededProgramsAreBuilt(t *testing.T) {
-	all := plan("/bin", "", "", fullSize)
+	all := plan("/bin", inputs{}, fullSize)
 	for _, one := range all {
 		var built []string
 		for _, c := range builds("/bin", []table{one}) {

@@ -1,7 +1,7 @@
 // Command benchmarks measures every figure of docs/BENCHMARKS.md and prints the page's
 // tables. Run it in the repository's root, on Linux, while nothing else runs:
 //
-//	go run ./e2e/benchmarks -vectors DIR -cranfield DIR [-write] [TABLE...]
+//	go run ./e2e/benchmarks -vectors DIR -cranfield DIR -questions DIR -models DIR [-write] [TABLE...]
 //
 // Every figure comes from a Go benchmark, or from a program that prints the same format.
 // The raw results go to standard error, where benchstat can read them. The comparisons need
@@ -24,7 +24,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -37,6 +36,8 @@ const page = "docs/BENCHMARKS.md"
 func main() {
 	vectors := flag.String("vectors", "", "directory with the data set glove100; see "+page)
 	cranfield := flag.String("cranfield", "", "directory with the Cranfield collection; see "+page)
+	questions := flag.String("questions", "", "directory with the sets of judged questions; see "+page)
+	models := flag.String("models", "", "directory into which e2e/thirdparty/models/install.sh has installed")
 	write := flag.Bool("write", false, "replace the tables in "+page)
 	build := flag.Bool("build", false,
 		"only compile and build the peers' text indexes, so that a later run finds them cached")
@@ -45,7 +46,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	r := &invocation{
-		vectors: *vectors, cranfield: *cranfield, tables: flag.Args(),
+		inputs: inputs{*vectors, *cranfield, *questions, *models}, tables: flag.Args(),
 		write: *write, buildOnly: *build, size: fullSize,
 	}
 	if *quick {
@@ -59,8 +60,7 @@ func main() {
 
 // invocation holds the flags and arguments of the command.
 type invocation struct {
-	vectors   string
-	cranfield string
+	inputs inputs
 	// tables names the tables to measure. If it is empty, all are measured.
 	tables    []string
 	size      size
@@ -120,12 +120,11 @@ func (r *invocation) selectTables(bin string) ([]table, error) {
 	if r.write && r.size != fullSize {
 		return nil, errors.New("the figures of -quick do not belong in the page")
 	}
-	vectors, err1 := filepath.Abs(r.vectors)
-	cranfield, err2 := filepath.Abs(r.cranfield)
-	if err := errors.Join(err1, err2); err != nil {
+	in, err := r.inputs.absolute()
+	if err != nil {
 		return nil, err
 	}
-	all := plan(bin, vectors, cranfield, r.size)
+	all := plan(bin, in, r.size)
 	var selected []table
 	for _, name := range r.tables {
 		i := slices.IndexFunc(all, func(t table) bool { return t.name == name })

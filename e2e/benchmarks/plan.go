@@ -10,6 +10,9 @@ import (
 // dataSet names the vectors that are searched.
 const dataSet = "glove100"
 
+// lastRelease is the commit of the release that the table "release" names.
+const lastRelease = "bac8371"
+
 // size scales the measurements. The text of docs/BENCHMARKS.md assumes fullSize.
 type size struct {
 	runs      int // how often most measurements are repeated
@@ -55,7 +58,9 @@ func builds(bin string, tables []table) []command {
 	add("peers", "e2e/benchmarks/peers", "go", "build")
 	add("hnswlib", "e2e/benchmarks/hnswlib", "g++", "-O3", "-march=native", "-std=c++17", "bench.cc")
 	add("textpeers", "e2e/benchmarks/textpeers", "g++", "-O2", "-std=c++17", "bench.cc", "-lxapian", "-lsqlite3")
-	for _, pkg := range []string{"e2e/benchmarks/speed", "e2e/thirdparty/drivers", "fsm/doc", "fsm/vector/hnsw"} {
+	for _, pkg := range []string{
+		"e2e/benchmarks/speed", "e2e/thirdparty/drivers", "e2e/thirdparty/models", "fsm/doc", "fsm/vector/hnsw",
+	} {
 		add(filepath.Base(pkg)+".test", pkg, "go", "test", "-c", "-vet=off")
 	}
 	return needed
@@ -63,11 +68,11 @@ func builds(bin string, tables []table) []command {
 
 // plan returns the tables of docs/BENCHMARKS.md, each with the commands that measure it. The table that
 // describes the machine is not included.
-func plan(bin, vectors, cranfield string, s size) []table {
-	p := programs{bin: bin, vectors: vectors, cranfield: cranfield, size: s}
+func plan(bin string, in inputs, s size) []table {
+	p := programs{inputs: in, bin: bin, size: s}
 	textCache := p.text("^BenchmarkTextCache$", 1)
 	textCache.fillsCache = true
-	vectorFile := filepath.Join(vectors, dataSet+".base.vf32")
+	vectorFile := filepath.Join(in.vectors, dataSet+".base.vf32")
 	return []table{
 		{"keys", "", []command{p.peers("load", s.runs, s.keys)}},
 		{"libraries", "", []command{p.peers("libraries", s.runs, s.keys)}},
@@ -93,7 +98,7 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		{"finds", "", []command{p.drivers("^BenchmarkFinds$")}},
 		{"rules", "", []command{p.cluster("^BenchmarkRules$", s.runs, s.keys/5)}},
 		{"text", "", []command{textCache, p.text("^BenchmarkText$", s.runs)}},
-		{"ranking", filepath.Join(cranfield, "docs.jsonl"), []command{p.text("^BenchmarkRanking$", 1)}},
+		{"ranking", filepath.Join(in.cranfield, "docs.jsonl"), []command{p.text("^BenchmarkRanking$", 1)}},
 		{"hnswlib", vectorFile, []command{
 			p.hnswlib(),
 			p.bench("fsm/vector/hnsw", "^BenchmarkBuild$/"+dataSet+"/workers=1$", 1, "1x"),
@@ -101,7 +106,12 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		}},
 		{"embeddings", "", []command{p.bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
 		{"vectors", vectorFile, []command{p.cluster("^BenchmarkVectors$", s.runs, s.keys)}},
-		{"ask", "", []command{p.cluster("^BenchmarkAsk$", 1, s.keys)}},
+		{"ask", "", []command{p.ask("^(uploads|embedded)$")}},
+		// The two programs take turns, because the speed of a machine drifts.
+		{"release", "", slices.Repeat([]command{p.ask("^(embedded|release)$/^(build|question)$")}, s.runs)},
+		{"backlog", "", []command{p.cluster("^BenchmarkBacklog$", 1, s.keys)}},
+		{"indexing", filepath.Join(in.models, "weights"), []command{p.realModels("^BenchmarkIndexing$")}},
+		{"quality", filepath.Join(in.questions, "hotel"), []command{p.realModels("^BenchmarkQuality$")}},
 		{"streams", "", []command{p.cluster("^BenchmarkStreams$", s.runs, s.keys)}},
 		{"live", "", []command{p.live("live")}},
 		{"viewers", "", []command{p.live("viewers")}},

@@ -7,11 +7,24 @@ import (
 	"strings"
 )
 
+// inputs holds the directories of the data sets and of the installed models.
+type inputs struct{ vectors, cranfield, questions, models string }
+
+// absolute makes the paths absolute, because each benchmark runs in the directory of its package.
+func (in inputs) absolute() (_ inputs, err error) {
+	for _, dir := range []*string{&in.vectors, &in.cranfield, &in.questions, &in.models} {
+		if *dir, err = filepath.Abs(*dir); err != nil {
+			return inputs{}, err
+		}
+	}
+	return in, nil
+}
+
 // programs makes the command lines of the compiled benchmarks.
 type programs struct {
-	bin                string // the directory of the programs
-	vectors, cranfield string // the directories of the data sets
-	size               size
+	inputs
+	bin  string // the directory of the programs
+	size size
 }
 
 func option(name string, value any) string { return fmt.Sprintf("-%s=%v", name, value) }
@@ -45,6 +58,17 @@ func (p programs) drivers(pattern string) command {
 func (p programs) text(pattern string, runs int) command {
 	return p.bench("e2e/benchmarks/speed", pattern, runs, "1x",
 		option("keys", p.size.keys), option("textpeers", p.path("textpeers")), option("cranfield", p.cranfield))
+}
+
+// ask returns a command that runs some parts of BenchmarkAsk once.
+func (p programs) ask(parts string) command {
+	c := p.cluster("^BenchmarkAsk$/"+parts, 1, p.size.keys)
+	c.args = append(c.args, option("release", lastRelease))
+	return c
+}
+
+func (p programs) realModels(pattern string) command {
+	return p.bench("e2e/thirdparty/models", pattern, 1, "1x", option("models", p.models), option("questions", p.questions))
 }
 
 // peersWith returns a command that runs a mode of e2e/benchmarks/peers with the given options.
