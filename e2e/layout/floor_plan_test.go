@@ -196,7 +196,7 @@ var floorPlan = map[string][]string{
 	},
 	"node/embedding": {
 		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/record", "fsm/search", "fsm/state", "fsm/vector",
-		"internal/fault", "internal/task", "node",
+		"internal/fault", "internal/task", "node", "node/cluster", "node/reserve",
 	},
 	"node/embedding/embeddingtest": {},
 
