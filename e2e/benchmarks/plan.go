@@ -106,9 +106,9 @@ func plan(bin string, in inputs, s size) []table {
 		}},
 		{"embeddings", "", []command{p.bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
 		{"vectors", vectorFile, []command{p.cluster("^BenchmarkVectors$", s.runs, s.keys)}},
-		{"ask", "", []command{p.ask("^(uploads|embedded)$")}},
+		{"ask", "", []command{p.ask("^(uploads|embedded)$", s.keys)}},
 		// The two programs take turns, because the speed of a machine drifts.
-		{"release", "", slices.Repeat([]command{p.ask("^(embedded|release)$/^(build|question)$")}, s.runs)},
+		{"release", "", slices.Repeat([]command{p.ask("^(embedded|release)$/^(build|question)$", s.keys/5)}, s.runs)},
 		{"backlog", "", []command{p.cluster("^BenchmarkBacklog$", 1, s.keys)}},
 		{"indexing", filepath.Join(in.models, "weights"), []command{p.realModels("^BenchmarkIndexing$")}},
 		{"quality", filepath.Join(in.questions, "hotel"), []command{p.realModels("^BenchmarkQuality$")}},

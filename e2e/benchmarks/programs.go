@@ -61,8 +61,8 @@ func (p programs) text(pattern string, runs int) command {
 }
 
 // ask returns a command that runs some parts of BenchmarkAsk once.
-func (p programs) ask(parts string) command {
-	c := p.cluster("^BenchmarkAsk$/"+parts, 1, p.size.keys)
+func (p programs) ask(parts string, passages int) command {
+	c := p.cluster("^BenchmarkAsk$/"+parts, 1, passages)
 	c.args = append(c.args, option("release", lastRelease))
 	return c
 }
