@@ -47,6 +47,7 @@ type builder struct {
 	position uint64        // the offset up to which follow has examined all changes; only follow writes it
 	changed  uint64        // the position at which follow has last seen a document change
 	problems [lanes]string // the reason why a lane does not advance
+	embedded int           // counts the passages that have got a vector or a refusal
 	hold     hold
 }
 
@@ -239,7 +240,7 @@ type progress struct {
 	position, changed uint64
 	done              uint64 // the offset up to which all changes are embedded or set aside
 	queued, passages  int    // the documents that wait, and their missing passages
-	arrived           int    // see queue.arrived
+	arrived, embedded int    // see queue.arrived and builder.embedded
 	problem           string // the reason why some of them do not advance
 	hold              hold
 }
@@ -249,7 +250,8 @@ func (b *builder) progress() progress {
 	defer b.mu.Unlock()
 	p := progress{
 		position: b.position, changed: b.changed, done: min(b.position, b.queue.done()),
-		queued: b.queue.len(), passages: b.queue.passages, arrived: b.queue.arrived, hold: b.hold,
+		queued: b.queue.len(), passages: b.queue.passages, hold: b.hold,
+		arrived: b.queue.arrived, embedded: b.embedded,
 	}
 	for l := range lanes {
 		if !b.queue.isEmpty(l) {

@@ -108,24 +108,25 @@ func (b *builder) takeTurns(
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, t := range turns {
-		var done uint64
+		id := jobs[i].id
 		suspect := slices.ContainsFunc(t.wanted, func(p passage) bool { return results.suspects[p.id] })
 		for _, p := range t.wanted {
 			if !results.lacks(p) {
 				t.goal.effort--
+				b.embedded++
 			}
 		}
 		switch {
 		case suspect:
 			b.queued[trialLane].Notify()
 		case !slices.ContainsFunc(t.missing, results.lacks):
-			done = position // If the document is still queued, it has changed again.
+			b.queue.reach(id, position) // If the document is still queued, it has changed again.
 		case t.goal.effort <= 0 && !slices.ContainsFunc(t.missing[:t.owed], results.lacks):
-			done = t.goal.position
+			b.queue.reach(id, t.goal.position)
 		case outage == nil && results.lacks(t.wanted[0]):
 			continue // The time was up before its turn, so it keeps its place.
 		}
-		b.queue.requeue(jobs[i].id, done, suspect)
+		b.queue.requeue(id, suspect)
 	}
 	return outage, nil
 }

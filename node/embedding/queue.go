@@ -217,17 +217,22 @@ func (q *queue) goalOf(id string, position uint64, missing []passage) *goal {
 	return g
 }
 
-// requeue ends the turn of a document if it is queued. Unless done is zero, it ends the document's goal, and raises its
-// offset to done. If suspect is true, it also moves the document to the trial lane.
-func (q *queue) requeue(id string, done uint64, suspect bool) {
+// reach ends the goal of a document if it is queued, and raises its offset to done.
+func (q *queue) reach(id string, done uint64) {
+	if w := q.remove(id); w != nil {
+		w.done, w.goal = max(done, w.done), nil
+		q.insert(w)
+	}
+}
+
+// requeue ends the turn of a document if it is queued. If suspect is true, it also moves the document to the trial
+// lane.
+func (q *queue) requeue(id string, suspect bool) {
 	w := q.remove(id)
 	if w == nil {
 		return
 	}
 	w.turn = q.nextTurn()
-	if done > 0 {
-		w.done, w.goal = max(done, w.done), nil
-	}
 	if suspect {
 		w.lane = trialLane
 	}

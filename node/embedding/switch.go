@@ -106,8 +106,8 @@ type writeTrend struct {
 // unless p ends a period in which passages have arrived and the provider has worked.
 func (t *writeTrend) isSteady(p progress) bool {
 	arrived, growth := p.arrived-t.before.arrived, p.passages-t.before.passages
-	embedded := arrived - growth
-	if time.Since(t.began) < period || embedded <= 0 { // A period lasts until the provider has answered.
+	embedded := p.embedded - t.before.embedded
+	if time.Since(t.began) < period || embedded == 0 { // A period lasts until the provider has answered.
 		return false
 	}
 	t.before, t.began = p, time.Now()

@@ -174,7 +174,7 @@ func TestSwitchWaitsForADistantProvider(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		f.put("late", "a", paragraphs("pumps", 600)...)
 		for i := 0; i < 200 && f.status(0).Next != nil; i++ {
-			f.put(fmt.Sprint(i), "a", "Rinse the filter")
+			f.put("trickle", "a", fmt.Sprint("The version ", i))
 			time.Sleep(2 * time.Second)
 		}
 		if s := f.status(0); s.Next != nil || s.Passages < 765 {

@@ -38,7 +38,7 @@ func (a *arguments) declare() map[string]argument {
 		"doc":        object(&a.Doc, "The document."),
 		"value":      anyJSON(&a.Value, "The value of the key. Give an object, an array or a number as such, not in a string."),
 		"if_revision": integer(&a.IfRevision, 1<<53,
-			"Write only if this is the current revision. For put, 0 means that the item must not exist."),
+			"Write only if this is the current revision. 0 means that the item must not exist."),
 		"text":     text(&a.Text, "The words or the question."),
 		"language": text(&a.Language, "A language such as english, to match other forms of the words."),
 		"filter": object(&a.Filter, `Conditions such as {"address.city":"Oslo","age":{"$gte":18}}. `+
