@@ -149,10 +149,10 @@ func TestObservability(t *testing.T) {
 		}
 	}
 	var live series
-	// Retry, because a request is counted only after its response was sent.
+	// Retry, because a request is counted only after its response was sent, and memory is measured in the background.
 	clienttest.WaitFor(t, "the metrics of the requests", func() error {
 		live = scrape(t, node)
-		return live.check(`kissvdb_http_requests_total{route="/v1/vector/{collection}/search"}`)
+		return live.check(`kissvdb_http_requests_total{route="/v1/vector/{collection}/search"} + kissvdb_memory_part_bytes`)
 	})
 	t.Run("dashboard", func(t *testing.T) { checkDashboard(t, live) })
 	t.Run("alerts", func(t *testing.T) { checkAlerts(t, live) })
