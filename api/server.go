@@ -81,7 +81,7 @@ type Config struct {
 	EmbedURL, EmbedAPIKey string
 	// EmbedDisabled, if not empty, explains why EmbedURL is empty although the operator has provided a URL.
 	EmbedDisabled string
-	EmbedDial             func(ctx context.Context, network, address string) (net.Conn, error)
+	EmbedDial     func(ctx context.Context, network, address string) (net.Conn, error)
 
 	MaxBodyBytes     int // the maximum size of a request body
 	MaxJSONBytes     int // the maximum size of a stored value in compact JSON
