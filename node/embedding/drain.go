@@ -134,7 +134,7 @@ func (b *builder) takeTurns(
 // turn is the work on one document in takeTurns.
 type turn struct {
 	goal    *goal
-	missing []passage // the missing passages, beginning with those of the goal
+	missing []passage // the missing passages, beginning with the goal's passages
 	owed    int       // the number of the goal's passages in missing
 	wanted  []passage // the first part of missing, which is embedded in this turn
 }

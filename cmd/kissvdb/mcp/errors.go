@@ -22,7 +22,7 @@ func (e advisedError) Unwrap() error { return e.error }
 
 func advise(err error, advice string) error { return advisedError{err, advice} }
 
-// explain replaces or adds to the errors that any tool can have. The context is that of the call.
+// explain replaces or adds to the errors that any tool can have. ctx is the call's context.
 func (s *Server) explain(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, client.ErrUnknownOutcome):

@@ -56,7 +56,7 @@ func (s *Server) noteSlips(ctx context.Context, a *arguments, r result, docs []j
 	return nil
 }
 
-// explainEmpty says what a name stands for if it is not that of a collection with documents, and otherwise returns "".
+// explainEmpty says what a name stands for, or returns "" if it names a collection that has documents.
 // The note is optional, so an error does not fail the call.
 func (s *Server) explainEmpty(ctx context.Context, name string) string {
 	if count, err := s.Client.Documents(name).Count(ctx, nil); err != nil || count > 0 {
