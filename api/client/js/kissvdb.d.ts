@@ -117,24 +117,24 @@ export class Documents<T = any> {
     /**
      * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
      * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
-     * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number})
+     * @type {(filter?: Filter, options?: {sort?: readonly string[], fields?: readonly string[], limit?: number})
      *   => AsyncGenerator<Document<T>, void>}
      */
     find(filter?: Record<string, any> | undefined, options?: {
-        sort?: string[] | undefined;
-        fields?: string[] | undefined;
+        sort?: readonly string[] | undefined;
+        fields?: readonly string[] | undefined;
         limit?: number | undefined;
     } | undefined): AsyncGenerator<Document<T>, void>;
     /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
-     *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
-    search(search: TextSearch): Promise<SearchResult<T>>;
+     *  @type {(search: Input<TextSearch>) => Promise<SearchResult<T>>} */
+    search(search: Input<TextSearch>): Promise<SearchResult<T>>;
     /** Returns the number of documents that match.
      *  @type {(filter?: Filter) => Promise<number>} */
     count(filter?: Record<string, any> | undefined): Promise<number>;
     /** Atomically changes the first documents that match, and returns the updated documents, with BigInts for integers
      *  beyond 2^53. The filter and `set` may contain `storeTime()`.
-     *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
-    updateMatching(filter: Record<string, any>, update: Update): Promise<Document<T>[]>;
+     *  @type {(filter: Filter, update: Input<Update>) => Promise<Document<T>[]>} */
+    updateMatching(filter: Record<string, any>, update: Input<Update>): Promise<Document<T>[]>;
     /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
      *  @param {Filter} filter */
     deleteMatching(filter: Filter): Promise<number>;
@@ -143,12 +143,12 @@ export class Documents<T = any> {
     drop(): Promise<number>;
     /** Returns the passages that best match a question, by meaning and by words. It fails with `not_found` unless the
      *  collection has a setting from `setEmbedding`.
-     *  @type {(question: Question | string) => Promise<AskResult<T>>} */
-    ask(question: string | Question): Promise<AskResult<T>>;
+     *  @type {(question: Input<Question> | string) => Promise<AskResult<T>>} */
+    ask(question: string | Input<Question>): Promise<AskResult<T>>;
     /** Makes the cluster embed the documents in the background, and follow their changes. An earlier setting keeps
      *  answering questions until its successor is complete. The same setting again changes nothing.
-     *  @type {(setting: Embedding) => Promise<EmbeddingStatus>} */
-    setEmbedding(setting: Embedding): Promise<EmbeddingStatus>;
+     *  @type {(setting: Input<Embedding>) => Promise<EmbeddingStatus>} */
+    setEmbedding(setting: Input<Embedding>): Promise<EmbeddingStatus>;
     /** Returns the collection's setting and its progress, or undefined if it has no setting.
      *  @returns {Promise<EmbeddingStatus | undefined>} */
     embedding(): Promise<EmbeddingStatus | undefined>;
@@ -224,8 +224,8 @@ export class Transaction {
     /** @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
      *    sql: string, params?: Params, options?: Expectation) => Promise<R['type']>} */
     exec<T_1 extends Record<string, any> = Record<string, any>, R extends Typed<Result<Record<string, any>>> = Typed<Result<T_1>>>(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<R["type"]>;
-    /** @type {(statements: Statement[]) => Promise<Result[]>} */
-    execAll(statements: Statement[]): Promise<Result[]>;
+    /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
+    execAll(statements: readonly Statement[]): Promise<Result[]>;
     /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
@@ -359,14 +359,14 @@ export class Vectors {
      *  @returns {Promise<void>} */
     drop(): Promise<void>;
     /** Inserts a vector. If its id exists, the error is `already_exists`.
-     *  @type {(point: Point) => Promise<void>} */
-    add(point: Point): Promise<void>;
+     *  @type {(point: Input<Point>) => Promise<void>} */
+    add(point: Input<Point>): Promise<void>;
     /** Inserts a vector, or replaces the one with the same id.
-     *  @type {(point: Point) => Promise<void>} */
-    upsert(point: Point): Promise<void>;
+     *  @type {(point: Input<Point>) => Promise<void>} */
+    upsert(point: Input<Point>): Promise<void>;
     /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
-     *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
-    update(point: Point & {
+     *  @type {(point: Input<Point> & {meta_patch?: any}) => Promise<void>} */
+    update(point: Input<Point> & {
         meta_patch?: any;
     }): Promise<void>;
     /** Removes a vector. If it does not exist, the error is `not_found`.
@@ -375,13 +375,13 @@ export class Vectors {
     /** Upserts any number of vectors independently. The result of a refused point has an `error`. The points are sent
      *  in order, in as many requests as the nodes' limits require. If a request fails, the earlier requests stay in
      *  effect, and the KissVDBError has their `results`.
-     *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
-    upsertBatch(items: Point[]): Promise<({
+     *  @type {(items: readonly Input<Point>[]) => Promise<({id: string} & Outcome)[]>} */
+    upsertBatch(items: readonly Input<Point>[]): Promise<({
         id: string;
     } & Outcome)[]>;
     /** Deletes any number of vectors. It sends requests and reports errors as `upsertBatch` does.
-     *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
-    deleteBatch(ids: string[]): Promise<({
+     *  @type {(ids: readonly string[]) => Promise<({id: string} & Outcome)[]>} */
+    deleteBatch(ids: readonly string[]): Promise<({
         id: string;
     } & Outcome)[]>;
     /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
@@ -419,21 +419,20 @@ export class Vectors {
      *  @type {(filter?: Filter) => Promise<number>} */
     count(filter?: Record<string, any> | undefined): Promise<number>;
     /** Returns the nearest vectors, best first.
-     *  @type {(search: Search) => Promise<Hit[]>} */
-    search(search: Search): Promise<Hit[]>;
+     *  @type {(search: Input<Search>) => Promise<Hit[]>} */
+    search(search: Input<Search>): Promise<Hit[]>;
     /** Runs several searches on the same snapshot and returns the hits of each.
-     *  @type {(searches: Search[]) => Promise<Hit[][]>} */
-    searchBatch(searches: Search[]): Promise<Hit[][]>;
+     *  @type {(searches: readonly Input<Search>[]) => Promise<Hit[][]>} */
+    searchBatch(searches: readonly Input<Search>[]): Promise<Hit[][]>;
     #private;
 }
-/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
 /** A client of a cluster. It need not be closed. */
 export class KissVDB {
     /**
-     * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
+     * @param {string | readonly string[]} [endpoints] URLs of nodes; by default the node that served this module
      * @param {Options} [options]
      */
-    constructor(endpoints?: string | string[] | undefined, options?: Options | undefined);
+    constructor(endpoints?: string | readonly string[] | undefined, options?: Options | undefined);
     /**
      * Returns a client with different options that shares this one's nodes and session:
      *
@@ -483,9 +482,9 @@ export class KissVDB {
     /**
      * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
      * has an `error`.
-     * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
+     * @type {(operations: readonly Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
      */
-    write(operations: Put[], options?: {
+    write(operations: readonly Put[], options?: {
         atomic?: boolean | undefined;
     } | undefined): Promise<(Written & Outcome)[]>;
     /** Returns a collection of documents. It need not be created: it exists as long as it contains a document.
@@ -541,7 +540,7 @@ export class KissVDB {
      *  `T` lists the type of each statement's rows.
      *  @type {<T extends Record<string, any>[] = Record<string, any>[],
      *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-     *    statements: {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+     *    statements: readonly {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
     liveAll<T_7 extends Record<string, any>[] = Record<string, any>[], R extends Typed<LiveResults<{
         rows: Record<string, any>[];
     }>> = Typed<{
@@ -549,7 +548,7 @@ export class KissVDB {
         results: { [I in keyof T_7]: {
             rows: T_7[I][];
         }; };
-    }>>(statements: {
+    }>>(statements: readonly {
         sql: string;
         params?: Params | undefined;
     }[]): AsyncGenerator<R["type"], void, any>;
@@ -558,8 +557,8 @@ export class KissVDB {
      *    sql: string, params?: Params, options?: Expectation) => Promise<R['type']>} */
     exec<T_8 extends Record<string, any> = Record<string, any>, R_1 extends Typed<Result<Record<string, any>>> = Typed<Result<T_8>>>(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<R_1["type"]>;
     /** Runs SQL statements in one transaction.
-     *  @type {(statements: Statement[]) => Promise<Result[]>} */
-    execAll(statements: Statement[]): Promise<Result[]>;
+     *  @type {(statements: readonly Statement[]) => Promise<Result[]>} */
+    execAll(statements: readonly Statement[]): Promise<Result[]>;
     /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
      *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
@@ -592,9 +591,9 @@ export class KissVDB {
      *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
      *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
      *     ]);
-     * @type {(operations: Operation[]) => Promise<any[]>}
+     * @type {(operations: readonly Operation[]) => Promise<any[]>}
      */
-    commit(operations: Operation[]): Promise<any[]>;
+    commit(operations: readonly Operation[]): Promise<any[]>;
     /** Returns the members and the leader, as seen by the node that responds. */
     cluster(): Promise<any>;
     /**
@@ -616,9 +615,9 @@ export class KissVDB {
      * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
      * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
      * change.
-     * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
+     * @type {(options?: Input<Selection> & Start) => AsyncGenerator<Event, void>}
      */
-    stream(options?: (Selection & Start) | undefined): AsyncGenerator<Event, void>;
+    stream(options?: (Input<Selection> & Start) | undefined): AsyncGenerator<Event, void>;
     /**
      * Yields the current state of the selected items, and yields it again after each change:
      *
@@ -629,9 +628,9 @@ export class KissVDB {
      * A transaction is applied as one change. The view fails over to another node and always equals the store at its
      * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
      * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
-     * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
+     * @type {(selection?: Input<Selection & Order>) => AsyncGenerator<View, void>}
      */
-    view(selection?: (Selection & Order) | undefined): AsyncGenerator<View, void>;
+    view(selection?: Input<Selection & Order> | undefined): AsyncGenerator<View, void>;
     /** Returns a full backup, in the format that `kissvdb restore` reads.
      *  @returns {Promise<ReadableStream<Uint8Array>>} */
     backup(): Promise<ReadableStream<Uint8Array>>;
@@ -827,6 +826,12 @@ export type View = {
     changes: Event[];
 };
 /**
+ * an element of `KissVDB.commit`
+ */
+export type Operation = {
+    op: string;
+} & Record<string, any>;
+/**
  * as described in docs/HTTP.md
  */
 export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost' | 'switch_held';
@@ -844,6 +849,12 @@ export type Outcome = {
  * a BigInt beyond 2^53
  */
 export type Integer = number | bigint;
+/**
+ * an argument of type T whose arrays may be read-only, as they
+ *   are after `as const`
+ */
+export type Input<T> = { [K in keyof T]: ReadonlyList<T[K]>; };
+export type ReadonlyList<T> = T extends (infer E)[] ? readonly E[] : T;
 /**
  * returns a result for each call
  */
@@ -1497,12 +1508,6 @@ export type Search = {
     syntax?: 'plain';
     text_weight?: number;
 };
-/**
- * an element of `KissVDB.commit`
- */
-export type Operation = {
-    op: string;
-} & Record<string, any>;
 /** @typedef {(offer: Offer, signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each call */
 /** @typedef {{element: string, resolve: (result: any) => void, reject: (error: any) => void}} SharedCall */
 /**

@@ -325,6 +325,13 @@ function parseCounters(text) {
 
 // Checks of arguments, before anything is sent.
 
+/**
+ * @template T
+ * @typedef {{[K in keyof T]: ReadonlyList<T[K]>}} Input an argument of type T whose arrays may be read-only, as they
+ *   are after `as const`
+ */
+/** @template T @typedef {T extends (infer E)[] ? readonly E[] : T} ReadonlyList */
+
 /** The valid field names of objects in which the nodes would not notice an unknown field. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
@@ -2318,7 +2325,7 @@ export class Documents {
   /**
    * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
    * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
-   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number})
+   * @type {(filter?: Filter, options?: {sort?: readonly string[], fields?: readonly string[], limit?: number})
    *   => AsyncGenerator<Document<T>, void>}
    */
   async *find(filter = {}, options = {}) {
@@ -2329,7 +2336,7 @@ export class Documents {
   }
 
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
-   *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+   *  @type {(search: Input<TextSearch>) => Promise<SearchResult<T>>} */
   async search(search) {
     return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
   }
@@ -2343,7 +2350,7 @@ export class Documents {
 
   /** Atomically changes the first documents that match, and returns the updated documents, with BigInts for integers
    *  beyond 2^53. The filter and `set` may contain `storeTime()`.
-   *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+   *  @type {(filter: Filter, update: Input<Update>) => Promise<Document<T>[]>} */
   async updateMatching(filter, update) {
     const body = checkValues({ ...update, filter });
     return (await this.db.call('POST', path`/v1/doc/${this.name}/update`, { body, parse: parseIntegers })).documents;
@@ -2359,7 +2366,7 @@ export class Documents {
 
   /** Returns the passages that best match a question, by meaning and by words. It fails with `not_found` unless the
    *  collection has a setting from `setEmbedding`.
-   *  @type {(question: Question | string) => Promise<AskResult<T>>} */
+   *  @type {(question: Input<Question> | string) => Promise<AskResult<T>>} */
   async ask(question) {
     const body = typeof question === 'string' ? { text: question } : checkValues(question);
     return this.db.call('POST', path`/v1/doc/${this.name}/ask`, { body, reads: true });
@@ -2367,7 +2374,7 @@ export class Documents {
 
   /** Makes the cluster embed the documents in the background, and follow their changes. An earlier setting keeps
    *  answering questions until its successor is complete. The same setting again changes nothing.
-   *  @type {(setting: Embedding) => Promise<EmbeddingStatus>} */
+   *  @type {(setting: Input<Embedding>) => Promise<EmbeddingStatus>} */
   async setEmbedding(setting) { return sendEmbed(this.db, 'PUT', path`/v1/embed/${this.name}`, { body: setting }); }
 
   /** Returns the collection's setting and its progress, or undefined if it has no setting.
@@ -2648,7 +2655,7 @@ class Claim {
   }
 
   /** Acknowledges the job in one transaction with `operations`, which must not have preconditions. Returns all results.
-   *  @param {Operation[]} operations */
+   *  @param {readonly Operation[]} operations */
   ack(...operations) {
     return this.#jobs.db.commit([this.ackOperation(), ...operations]).catch(error => {
       throw error.code === 'revision_mismatch' ? this.#lost() : error;
@@ -3096,7 +3103,7 @@ class SQL {
     return decodeRows(await this.#write({ sql, params, expect_rows }));
   }
 
-  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   async execAll(statements) {
     statements.forEach(statement => checkOptions(statement, OPTIONS.statement));
     const { results } = await this.#write({ statements, ...(expectsRows(statements) && { expect_rows: null }) });
@@ -3113,7 +3120,7 @@ class SQL {
 /**
  * Returns whether any of `elements` has `expect_rows`. Nodes of version 0.2 would silently ignore it, so the request
  * must then get a harmless top-level field that makes those nodes refuse it.
- * @param {Record<string, any>[]} elements
+ * @param {readonly Record<string, any>[]} elements
  */
 const expectsRows = elements => elements.some(element => element.expect_rows !== undefined);
 
@@ -3181,7 +3188,7 @@ export class Transaction {
    *    sql: string, params?: Params, options?: Expectation) => Promise<R['type']>} */
   exec(sql, params = [], options = {}) { return this.#write(() => this.#sql.exec(sql, params, options)); }
 
-  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   execAll(statements) { return this.#write(() => this.#sql.execAll(statements)); }
 
   /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
@@ -3412,7 +3419,8 @@ async function* liveQuery(caller, sql, params) {
 }
 
 /** Implements `KissVDB.liveAll`.
- *  @type {(caller: Caller, statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults<any>, void>} */
+ *  @type {(caller: Caller, statements: readonly {sql: string, params?: Params}[])
+ *    => AsyncGenerator<LiveResults<any>, void>} */
 async function* liveRows(caller, statements) {
   if (!Array.isArray(statements) || statements.some(statement => typeof statement?.sql !== 'string')) {
     throw invalid('live takes the text of a statement, and liveAll takes an array of {sql, params}');
@@ -4388,7 +4396,7 @@ class Waiters {
  */
 
 /** Implements `KissVDB.stream`.
- *  @type {(caller: Caller, options: Selection & Start) => AsyncGenerator<Event, void>} */
+ *  @type {(caller: Caller, options: Input<Selection> & Start) => AsyncGenerator<Event, void>} */
 async function* streamEvents(caller, options) {
   const { since, cluster, snapshot, progress, ...selection } = checkValues(options);
   const lastSeen = since ? caller.session.cluster : undefined;
@@ -4418,7 +4426,7 @@ class StreamCursor {
   loading = false;
 
   /**
-   * @param {Selection} selection
+   * @param {Input<Selection>} selection
    * @param {Start} start
    */
   constructor(selection, { since, cluster, snapshot }) {
@@ -4523,7 +4531,8 @@ function restoredFrom(cluster, parent) { return cluster.length === 32 && parent.
 const MAX_BATCH_ITEMS = 256, MAX_BATCH_BYTES = 16 << 20;
 
 /** Sends items in parts, and returns the result of each. The size of the parts is halved whenever a part is too large.
- *  @type {(db: KissVDB, path: string, member: string, list: unknown[]) => Promise<({id: string} & Outcome)[]>} */
+ *  @type {(db: KissVDB, path: string, member: string, list: readonly unknown[])
+ *    => Promise<({id: string} & Outcome)[]>} */
 async function writeBatch(db, path, member, list) {
   if (!Array.isArray(list)) throw invalid(`${member} must be an array`);
   const items = [...list], results = []; // The caller may reuse its array during the call.
@@ -4616,15 +4625,15 @@ export class Vectors {
   drop() { return this.db.call('DELETE', path`/v1/vector/${this.name}`); }
 
   /** Inserts a vector. If its id exists, the error is `already_exists`.
-   *  @type {(point: Point) => Promise<void>} */
+   *  @type {(point: Input<Point>) => Promise<void>} */
   add(point) { return this.#post('add', point); }
 
   /** Inserts a vector, or replaces the one with the same id.
-   *  @type {(point: Point) => Promise<void>} */
+   *  @type {(point: Input<Point>) => Promise<void>} */
   upsert(point) { return this.#post('upsert', point); }
 
   /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
-   *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
+   *  @type {(point: Input<Point> & {meta_patch?: any}) => Promise<void>} */
   update(point) { return this.#post('update', point); }
 
   /** Removes a vector. If it does not exist, the error is `not_found`.
@@ -4634,14 +4643,14 @@ export class Vectors {
   /** Upserts any number of vectors independently. The result of a refused point has an `error`. The points are sent
    *  in order, in as many requests as the nodes' limits require. If a request fails, the earlier requests stay in
    *  effect, and the KissVDBError has their `results`.
-   *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
+   *  @type {(items: readonly Input<Point>[]) => Promise<({id: string} & Outcome)[]>} */
   async upsertBatch(items) {
     items.forEach(item => checkOptions(item, OPTIONS.point));
     return writeBatch(this.db, path`/v1/vector/${this.name}/upsert_batch`, 'items', items);
   }
 
   /** Deletes any number of vectors. It sends requests and reports errors as `upsertBatch` does.
-   *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
+   *  @type {(ids: readonly string[]) => Promise<({id: string} & Outcome)[]>} */
   async deleteBatch(ids) { return writeBatch(this.db, path`/v1/vector/${this.name}/delete_batch`, 'ids', ids); }
 
   /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
@@ -4680,11 +4689,11 @@ export class Vectors {
   }
 
   /** Returns the nearest vectors, best first.
-   *  @type {(search: Search) => Promise<Hit[]>} */
+   *  @type {(search: Input<Search>) => Promise<Hit[]>} */
   async search(search) { return (await this.#post('search', search, true)).hits; }
 
   /** Runs several searches on the same snapshot and returns the hits of each.
-   *  @type {(searches: Search[]) => Promise<Hit[][]>} */
+   *  @type {(searches: readonly Input<Search>[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
     // Nodes of version 0.2 would silently ignore these options within a batch. A top-level `include_vector` makes them
@@ -4719,7 +4728,7 @@ refuseOptions(Vectors, {
  */
 
 /** Implements `KissVDB.view` with `db.stream`, which a subclass may override.
- *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
+ *  @type {(db: KissVDB, selection: Input<Selection & Order>) => AsyncGenerator<View, void>} */
 function streamViews(db, selection) {
   /** @type {AsyncGenerator<Event, void> | undefined} */ let events;
   const views = viewsOf(selection, options => {
@@ -4731,7 +4740,7 @@ function streamViews(db, selection) {
 }
 
 /** Opens a stream of the selected items, and yields their state after each change.
- *  @type {(selection: Selection & Order, open: KissVDB['stream']) => AsyncGenerator<View, void>} */
+ *  @type {(selection: Input<Selection & Order>, open: KissVDB['stream']) => AsyncGenerator<View, void>} */
 async function* viewsOf(selection, open) {
   /** @type {View | undefined} */ let view;
   /** @type {Event[]} The events of a transaction or group that is not yet complete. */
@@ -4800,15 +4809,22 @@ function apply({ keys, vectors }, { type, data }) {
 
 /** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
 
+/** Returns the URL of the node that served this module. */
+function servingNode() {
+  // Bundlers take `import.meta.url` in the arguments of `new URL` for a reference to a file, which they then emit.
+  const moduleURL = import.meta.url;
+  return new URL('.', moduleURL).href;
+}
+
 /** A client of a cluster. It need not be closed. */
 export class KissVDB {
   /** @type {Caller} */ #caller;
 
   /**
-   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
+   * @param {string | readonly string[]} [endpoints] URLs of nodes; by default the node that served this module
    * @param {Options} [options]
    */
-  constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
+  constructor(endpoints = servingNode(), options = {}) {
     checkOptions(options, OPTIONS.client);
     checkStatementTimeout(options?.statement_timeout_ms);
     checkCallback('on_refused', options?.on_refused);
@@ -4906,7 +4922,7 @@ export class KissVDB {
   /**
    * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
    * has an `error`.
-   * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
+   * @type {(operations: readonly Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
    */
   async write(operations, options = {}) {
     operations.forEach(operation => checkOptions(operation, OPTIONS.item));
@@ -4978,7 +4994,7 @@ export class KissVDB {
    *  `T` lists the type of each statement's rows.
    *  @type {<T extends Record<string, any>[] = Record<string, any>[],
    *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-   *    statements: {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+   *    statements: readonly {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
   liveAll(statements) { return stoppable(this.#caller, caller => liveRows(caller, statements)); }
 
   /** Runs an SQL statement that writes. `T` is the type of the rows of `RETURNING`.
@@ -4987,7 +5003,7 @@ export class KissVDB {
   async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
 
   /** Runs SQL statements in one transaction.
-   *  @type {(statements: Statement[]) => Promise<Result[]>} */
+   *  @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   async execAll(statements) { return new SQL(this).execAll(statements); }
 
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
@@ -5046,7 +5062,7 @@ export class KissVDB {
    *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
    *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
    *     ]);
-   * @type {(operations: Operation[]) => Promise<any[]>}
+   * @type {(operations: readonly Operation[]) => Promise<any[]>}
    */
   async commit(operations) {
     const db = keepUser(this);
@@ -5064,7 +5080,7 @@ export class KissVDB {
     }
   }
 
-  /** @type {(operations: Operation[]) => Promise<any[]>} */
+  /** @type {(operations: readonly Operation[]) => Promise<any[]>} */
   async #commit(operations) {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
     operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
@@ -5110,7 +5126,7 @@ export class KissVDB {
    * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
    * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
    * change.
-   * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
+   * @type {(options?: Input<Selection> & Start) => AsyncGenerator<Event, void>}
    */
   stream(options = {}) { return stoppable(this.#caller, caller => streamEvents(caller, options)); }
 
@@ -5124,7 +5140,7 @@ export class KissVDB {
    * A transaction is applied as one change. The view fails over to another node and always equals the store at its
    * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
    * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
-   * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
+   * @type {(selection?: Input<Selection & Order>) => AsyncGenerator<View, void>}
    */
   view(selection = {}) { return streamViews(this, selection); }
 

@@ -36,3 +36,31 @@ export class UntypedOverrides extends KissVDB {
   exec(sql: string, params?: Params): Promise<Result> { return super.exec(sql, params); }
   liveAll(statements: { sql: string }[]): AsyncGenerator<LiveResults, void> { return super.liveAll(statements); }
 }
+
+export async function constantArguments() {
+  const endpoints = ['http://a:9917', 'http://b:9917'] as const;
+  const db = new KissVDB(endpoints);
+  const names = ['a', 'b'] as const, statements = [{ sql: '', params: [1, 'a'] }] as const;
+  await db.execAll(statements);
+  await db.transaction(tx => tx.execAll(statements));
+  await db.write([{ key: 'a', value: names }] as const);
+  await db.commit([{ op: 'state.delete', key: 'a' }] as const);
+  db.liveAll(statements);
+  db.stream({ types: names, tables: names, since: 0 });
+  db.view({ collection: 'a', sort: names, limit: 1 });
+
+  const documents = db.documents('a');
+  documents.find({}, { sort: names, fields: names });
+  await documents.search({ text: 'a', sort: names, fields: names, facets: names });
+  await documents.updateMatching({}, { unset: names, sort: names });
+  await documents.ask({ text: 'a', fields: names });
+  (await documents.setEmbedding({ model: 'a', fields: names, filter_fields: names })).fields.sort();
+
+  const vectors = db.vectors('a'), points = [{ id: 'a', vector: [1, 2], meta: null }] as const;
+  await vectors.upsert(points[0]);
+  await vectors.upsertBatch(points);
+  await vectors.deleteBatch(names);
+  await vectors.searchBatch([{ vector: points[0].vector, k: 1 }, { vector: new Float32Array(2), k: 1 }] as const);
+  // @ts-expect-error A vector consists of numbers.
+  await vectors.search({ vector: names, k: 1 });
+}

@@ -11,7 +11,8 @@ import { Literal, stringify } from './json.js';
 const MAX_BATCH_ITEMS = 256, MAX_BATCH_BYTES = 16 << 20;
 
 /** Sends items in parts, and returns the result of each. The size of the parts is halved whenever a part is too large.
- *  @type {(db: KissVDB, path: string, member: string, list: unknown[]) => Promise<({id: string} & Outcome)[]>} */
+ *  @type {(db: KissVDB, path: string, member: string, list: readonly unknown[])
+ *    => Promise<({id: string} & Outcome)[]>} */
 export async function writeBatch(db, path, member, list) {
   if (!Array.isArray(list)) throw invalid(`${member} must be an array`);
   const items = [...list], results = []; // The caller may reuse its array during the call.

@@ -3,6 +3,13 @@
 import { invalid } from './error.js';
 import { Literal } from './json.js';
 
+/**
+ * @template T
+ * @typedef {{[K in keyof T]: ReadonlyList<T[K]>}} Input an argument of type T whose arrays may be read-only, as they
+ *   are after `as const`
+ */
+/** @template T @typedef {T extends (infer E)[] ? readonly E[] : T} ReadonlyList */
+
 /** The valid field names of objects in which the nodes would not notice an unknown field. */
 export const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',

@@ -23,6 +23,7 @@ import { Vectors } from './vectors.js';
 import { streamViews } from './view.js';
 import { shielded, waitOptions } from './wait.js';
 
+/** @template T @typedef {import('./check.js').Input<T>} Input */
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Options} Options */
 /** @typedef {import('./error.js').Outcome} Outcome */
@@ -49,15 +50,22 @@ import { shielded, waitOptions } from './wait.js';
 
 /** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
 
+/** Returns the URL of the node that served this module. */
+function servingNode() {
+  // Bundlers take `import.meta.url` in the arguments of `new URL` for a reference to a file, which they then emit.
+  const moduleURL = import.meta.url;
+  return new URL('.', moduleURL).href;
+}
+
 /** A client of a cluster. It need not be closed. */
 export class KissVDB {
   /** @type {Caller} */ #caller;
 
   /**
-   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
+   * @param {string | readonly string[]} [endpoints] URLs of nodes; by default the node that served this module
    * @param {Options} [options]
    */
-  constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
+  constructor(endpoints = servingNode(), options = {}) {
     checkOptions(options, OPTIONS.client);
     checkStatementTimeout(options?.statement_timeout_ms);
     checkCallback('on_refused', options?.on_refused);
@@ -155,7 +163,7 @@ export class KissVDB {
   /**
    * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
    * has an `error`.
-   * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
+   * @type {(operations: readonly Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
    */
   async write(operations, options = {}) {
     operations.forEach(operation => checkOptions(operation, OPTIONS.item));
@@ -227,7 +235,7 @@ export class KissVDB {
    *  `T` lists the type of each statement's rows.
    *  @type {<T extends Record<string, any>[] = Record<string, any>[],
    *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-   *    statements: {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+   *    statements: readonly {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
   liveAll(statements) { return stoppable(this.#caller, caller => liveRows(caller, statements)); }
 
   /** Runs an SQL statement that writes. `T` is the type of the rows of `RETURNING`.
@@ -236,7 +244,7 @@ export class KissVDB {
   async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
 
   /** Runs SQL statements in one transaction.
-   *  @type {(statements: Statement[]) => Promise<Result[]>} */
+   *  @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   async execAll(statements) { return new SQL(this).execAll(statements); }
 
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
@@ -295,7 +303,7 @@ export class KissVDB {
    *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
    *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
    *     ]);
-   * @type {(operations: Operation[]) => Promise<any[]>}
+   * @type {(operations: readonly Operation[]) => Promise<any[]>}
    */
   async commit(operations) {
     const db = keepUser(this);
@@ -313,7 +321,7 @@ export class KissVDB {
     }
   }
 
-  /** @type {(operations: Operation[]) => Promise<any[]>} */
+  /** @type {(operations: readonly Operation[]) => Promise<any[]>} */
   async #commit(operations) {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
     operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
@@ -359,7 +367,7 @@ export class KissVDB {
    * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
    * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
    * change.
-   * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
+   * @type {(options?: Input<Selection> & Start) => AsyncGenerator<Event, void>}
    */
   stream(options = {}) { return stoppable(this.#caller, caller => streamEvents(caller, options)); }
 
@@ -373,7 +381,7 @@ export class KissVDB {
    * A transaction is applied as one change. The view fails over to another node and always equals the store at its
    * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
    * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
-   * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
+   * @type {(selection?: Input<Selection & Order>) => AsyncGenerator<View, void>}
    */
   view(selection = {}) { return streamViews(this, selection); }
 

@@ -9,6 +9,7 @@ import { deleteMatching, findMatching } from './filter.js';
 import { parseIntegers } from './json.js';
 import { update } from './state.js';
 
+/** @template T @typedef {import('./check.js').Input<T>} Input */
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./client.js').KissVDB} KissVDB */
 /** @template T @typedef {import('./embedding.js').AskResult<T>} AskResult */
@@ -154,7 +155,7 @@ export class Documents {
   /**
    * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
    * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
-   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number})
+   * @type {(filter?: Filter, options?: {sort?: readonly string[], fields?: readonly string[], limit?: number})
    *   => AsyncGenerator<Document<T>, void>}
    */
   async *find(filter = {}, options = {}) {
@@ -165,7 +166,7 @@ export class Documents {
   }
 
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
-   *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+   *  @type {(search: Input<TextSearch>) => Promise<SearchResult<T>>} */
   async search(search) {
     return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
   }
@@ -179,7 +180,7 @@ export class Documents {
 
   /** Atomically changes the first documents that match, and returns the updated documents, with BigInts for integers
    *  beyond 2^53. The filter and `set` may contain `storeTime()`.
-   *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+   *  @type {(filter: Filter, update: Input<Update>) => Promise<Document<T>[]>} */
   async updateMatching(filter, update) {
     const body = checkValues({ ...update, filter });
     return (await this.db.call('POST', path`/v1/doc/${this.name}/update`, { body, parse: parseIntegers })).documents;
@@ -195,7 +196,7 @@ export class Documents {
 
   /** Returns the passages that best match a question, by meaning and by words. It fails with `not_found` unless the
    *  collection has a setting from `setEmbedding`.
-   *  @type {(question: Question | string) => Promise<AskResult<T>>} */
+   *  @type {(question: Input<Question> | string) => Promise<AskResult<T>>} */
   async ask(question) {
     const body = typeof question === 'string' ? { text: question } : checkValues(question);
     return this.db.call('POST', path`/v1/doc/${this.name}/ask`, { body, reads: true });
@@ -203,7 +204,7 @@ export class Documents {
 
   /** Makes the cluster embed the documents in the background, and follow their changes. An earlier setting keeps
    *  answering questions until its successor is complete. The same setting again changes nothing.
-   *  @type {(setting: Embedding) => Promise<EmbeddingStatus>} */
+   *  @type {(setting: Input<Embedding>) => Promise<EmbeddingStatus>} */
   async setEmbedding(setting) { return sendEmbed(this.db, 'PUT', path`/v1/embed/${this.name}`, { body: setting }); }
 
   /** Returns the collection's setting and its progress, or undefined if it has no setting.

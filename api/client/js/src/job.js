@@ -238,7 +238,7 @@ class Claim {
   }
 
   /** Acknowledges the job in one transaction with `operations`, which must not have preconditions. Returns all results.
-   *  @param {Operation[]} operations */
+   *  @param {readonly Operation[]} operations */
   ack(...operations) {
     return this.#jobs.db.commit([this.ackOperation(), ...operations]).catch(error => {
       throw error.code === 'revision_mismatch' ? this.#lost() : error;

@@ -29,7 +29,8 @@ export async function* liveQuery(caller, sql, params) {
 }
 
 /** Implements `KissVDB.liveAll`.
- *  @type {(caller: Caller, statements: {sql: string, params?: Params}[]) => AsyncGenerator<LiveResults<any>, void>} */
+ *  @type {(caller: Caller, statements: readonly {sql: string, params?: Params}[])
+ *    => AsyncGenerator<LiveResults<any>, void>} */
 export async function* liveRows(caller, statements) {
   if (!Array.isArray(statements) || statements.some(statement => typeof statement?.sql !== 'string')) {
     throw invalid('live takes the text of a statement, and liveAll takes an array of {sql, params}');

@@ -104,7 +104,7 @@ export class SQL {
     return decodeRows(await this.#write({ sql, params, expect_rows }));
   }
 
-  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   async execAll(statements) {
     statements.forEach(statement => checkOptions(statement, OPTIONS.statement));
     const { results } = await this.#write({ statements, ...(expectsRows(statements) && { expect_rows: null }) });
@@ -121,7 +121,7 @@ export class SQL {
 /**
  * Returns whether any of `elements` has `expect_rows`. Nodes of version 0.2 would silently ignore it, so the request
  * must then get a harmless top-level field that makes those nodes refuse it.
- * @param {Record<string, any>[]} elements
+ * @param {readonly Record<string, any>[]} elements
  */
 export const expectsRows = elements => elements.some(element => element.expect_rows !== undefined);
 
@@ -189,7 +189,7 @@ export class Transaction {
    *    sql: string, params?: Params, options?: Expectation) => Promise<R['type']>} */
   exec(sql, params = [], options = {}) { return this.#write(() => this.#sql.exec(sql, params, options)); }
 
-  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   execAll(statements) { return this.#write(() => this.#sql.execAll(statements)); }
 
   /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */

@@ -6,6 +6,7 @@ import { checkValues } from './check.js';
 import { grantsOf } from './claims.js';
 import { REOPEN, subscribe } from './subscription.js';
 
+/** @template T @typedef {import('./check.js').Input<T>} Input */
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./filter.js').Filter} Filter */
 
@@ -37,7 +38,7 @@ import { REOPEN, subscribe } from './subscription.js';
  */
 
 /** Implements `KissVDB.stream`.
- *  @type {(caller: Caller, options: Selection & Start) => AsyncGenerator<Event, void>} */
+ *  @type {(caller: Caller, options: Input<Selection> & Start) => AsyncGenerator<Event, void>} */
 export async function* streamEvents(caller, options) {
   const { since, cluster, snapshot, progress, ...selection } = checkValues(options);
   const lastSeen = since ? caller.session.cluster : undefined;
@@ -67,7 +68,7 @@ class StreamCursor {
   loading = false;
 
   /**
-   * @param {Selection} selection
+   * @param {Input<Selection>} selection
    * @param {Start} start
    */
   constructor(selection, { since, cluster, snapshot }) {

@@ -8,6 +8,7 @@ import { explainMissingRoute, invalid, orUndefined } from './error.js';
 import { deleteMatching, findMatching } from './filter.js';
 import { stringify } from './json.js';
 
+/** @template T @typedef {import('./check.js').Input<T>} Input */
 /** @typedef {import('./client.js').KissVDB} KissVDB */
 /** @typedef {import('./error.js').Outcome} Outcome */
 /** @typedef {import('./filter.js').Filter} Filter */
@@ -70,15 +71,15 @@ export class Vectors {
   drop() { return this.db.call('DELETE', path`/v1/vector/${this.name}`); }
 
   /** Inserts a vector. If its id exists, the error is `already_exists`.
-   *  @type {(point: Point) => Promise<void>} */
+   *  @type {(point: Input<Point>) => Promise<void>} */
   add(point) { return this.#post('add', point); }
 
   /** Inserts a vector, or replaces the one with the same id.
-   *  @type {(point: Point) => Promise<void>} */
+   *  @type {(point: Input<Point>) => Promise<void>} */
   upsert(point) { return this.#post('upsert', point); }
 
   /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
-   *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
+   *  @type {(point: Input<Point> & {meta_patch?: any}) => Promise<void>} */
   update(point) { return this.#post('update', point); }
 
   /** Removes a vector. If it does not exist, the error is `not_found`.
@@ -88,14 +89,14 @@ export class Vectors {
   /** Upserts any number of vectors independently. The result of a refused point has an `error`. The points are sent
    *  in order, in as many requests as the nodes' limits require. If a request fails, the earlier requests stay in
    *  effect, and the KissVDBError has their `results`.
-   *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
+   *  @type {(items: readonly Input<Point>[]) => Promise<({id: string} & Outcome)[]>} */
   async upsertBatch(items) {
     items.forEach(item => checkOptions(item, OPTIONS.point));
     return writeBatch(this.db, path`/v1/vector/${this.name}/upsert_batch`, 'items', items);
   }
 
   /** Deletes any number of vectors. It sends requests and reports errors as `upsertBatch` does.
-   *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
+   *  @type {(ids: readonly string[]) => Promise<({id: string} & Outcome)[]>} */
   async deleteBatch(ids) { return writeBatch(this.db, path`/v1/vector/${this.name}/delete_batch`, 'ids', ids); }
 
   /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
@@ -134,11 +135,11 @@ export class Vectors {
   }
 
   /** Returns the nearest vectors, best first.
-   *  @type {(search: Search) => Promise<Hit[]>} */
+   *  @type {(search: Input<Search>) => Promise<Hit[]>} */
   async search(search) { return (await this.#post('search', search, true)).hits; }
 
   /** Runs several searches on the same snapshot and returns the hits of each.
-   *  @type {(searches: Search[]) => Promise<Hit[][]>} */
+   *  @type {(searches: readonly Input<Search>[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
     // Nodes of version 0.2 would silently ignore these options within a batch. A top-level `include_vector` makes them

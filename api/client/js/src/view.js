@@ -3,6 +3,7 @@
 import { OPTIONS, checkOptions } from './check.js';
 import { beforeExit } from './subscription.js';
 
+/** @template T @typedef {import('./check.js').Input<T>} Input */
 /** @typedef {import('./client.js').KissVDB} KissVDB */
 /** @typedef {import('./stream.js').Event} Event */
 /** @typedef {import('./stream.js').Selection} Selection */
@@ -20,7 +21,7 @@ import { beforeExit } from './subscription.js';
  */
 
 /** Implements `KissVDB.view` with `db.stream`, which a subclass may override.
- *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
+ *  @type {(db: KissVDB, selection: Input<Selection & Order>) => AsyncGenerator<View, void>} */
 export function streamViews(db, selection) {
   /** @type {AsyncGenerator<Event, void> | undefined} */ let events;
   const views = viewsOf(selection, options => {
@@ -32,7 +33,7 @@ export function streamViews(db, selection) {
 }
 
 /** Opens a stream of the selected items, and yields their state after each change.
- *  @type {(selection: Selection & Order, open: KissVDB['stream']) => AsyncGenerator<View, void>} */
+ *  @type {(selection: Input<Selection & Order>, open: KissVDB['stream']) => AsyncGenerator<View, void>} */
 async function* viewsOf(selection, open) {
   /** @type {View | undefined} */ let view;
   /** @type {Event[]} The events of a transaction or group that is not yet complete. */
