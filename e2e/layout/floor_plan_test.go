@@ -110,7 +110,7 @@ var floorPlan = map[string][]string{
 	"e2e/requests/grammar":      {"api/access"},
 	"e2e/sqldriver":             {},
 	"e2e/sqlite":                {},
-	"e2e/thirdparty":            {},
+	"e2e/thirdparty":            {"e2e/harness"},
 	"e2e/thirdparty/mcp":        {},
 	"e2e/thirdparty/migrations": {},
 	"e2e/thirdparty/models":     {},
