@@ -81,8 +81,7 @@ func (c *console) members(ctx context.Context) (members []pageMember, origins []
 // index serves the console. Programs that request JSON get an error instead.
 func (c *console) index(w *response, r *request) error {
 	w.Header().Add("Vary", "Accept")
-	accept := strings.Join(r.Header["Accept"], ",")
-	if strings.Contains(accept, "json") && !strings.Contains(accept, "html") {
+	if prefersJSONToHTML(r.Header) {
 		return errNoRoute(r.Request)
 	}
 	content, err := consoleFiles.ReadFile("console/index.html")

@@ -78,8 +78,10 @@ func imports(from, content string) (paths []string) {
 func TestRootWithAcceptJSON(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	f.do("GET", "/", "", headers{"Accept": "application/json"}).want(t, 404, "not_found")
-	for _, accept := range []string{"*/*", "text/html, application/json"} {
+	for _, accept := range []string{"application/json", "application/json, text/plain, */*", "application/json, text/html;q=0"} {
+		f.do("GET", "/", "", headers{"Accept": accept}).want(t, 404, "not_found")
+	}
+	for _, accept := range []string{"*/*", "text/html, application/json", "application/json;q=0.1, */*"} {
 		if a := f.do("GET", "/", "", headers{"Accept": accept}); a.status != 200 || strings.Contains(a.body, "data-keyed") {
 			t.Errorf("%s: %d %s", accept, a.status, a.body)
 		}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,16 +13,6 @@ const rowFlushInterval = 20 * time.Millisecond
 
 // rowBuffers holds the empty buffers of streams that have ended.
 var rowBuffers = sync.Pool{New: func() any { return new([]byte) }}
-
-// acceptsNDJSON reports whether a client requests rows as a stream of lines.
-func acceptsNDJSON(header http.Header) bool {
-	for _, accept := range header["Accept"] {
-		if strings.Contains(accept, ndjsonType[0]) {
-			return true
-		}
-	}
-	return false
-}
 
 // rowStream sends the rows of a query as they are found, one per line.
 type rowStream struct {
