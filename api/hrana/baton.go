@@ -25,16 +25,17 @@ const (
 // Batons are not signed, because forging a baton gains nothing: a client can reach every state through
 // ordinary requests, permissions are checked for each statement, and only the principal that began a
 // transaction can use it.
+//
+// Nodes refuse a baton with an unknown member, so an added member would break streams during an upgrade.
 type state struct {
 	// Requests counts the requests of the stream, so that the encoded state (the baton) differs from one
 	// response to the next.
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
-	// CountersLost is true if last_insert_rowid() and changes() no longer describe the stream's last write. The
-	// nodes keep these two values only until the end of the transaction that made the write.
-	CountersLost bool        `json:"counters_lost,omitzero"`
-	Tx           transaction `json:"tx,omitzero"`
+	// LacksRowID is true if none of the statements behind Tx.SetsChanges is an INSERT.
+	LacksRowID bool        `json:"counters_lost,omitzero"`
+	Tx         transaction `json:"tx,omitzero"`
 }
 
 // transaction describes the transaction that is open from the client's point of view.
@@ -46,7 +47,8 @@ type transaction struct {
 	After record.SQLPosition `json:"after,omitzero"`
 	// Failed is true if the last statement has failed, which may have ended the transaction.
 	Failed bool `json:"failed,omitzero"`
-	Wrote  bool `json:"wrote,omitzero"`
+	// SetsChanges is true once an INSERT, UPDATE or DELETE has succeeded.
+	SetsChanges bool `json:"wrote,omitzero"`
 	// ForeignKeysOff is true if PRAGMA foreign_keys=OFF is in effect in the transaction.
 	ForeignKeysOff bool `json:"foreign_keys_off,omitzero"`
 	// Savepoints lists the open savepoints, but only if the transaction was begun by a SAVEPOINT statement.

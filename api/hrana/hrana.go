@@ -10,6 +10,7 @@
 //	baton.go        the state of a stream
 //	batch.go        conditions, and several writes in one record
 //	stream.go       statements and transactions
+//	counters.go     when a statement may call last_insert_rowid() and changes()
 //	foreignkeys.go  PRAGMA foreign_keys, and its effect on writes and drops
 //	reminder.go     how the cluster remembers that pragma for other streams
 //	replacement.go  whether a table that is dropped has a replacement
@@ -240,10 +241,10 @@ func (s *stream) describe(ctx context.Context, t text) (*description, error) {
 	return d, nil
 }
 
-// columns compiles sql. It does so within the open transaction only if that has written, and may thus have tables of its
-// own. Otherwise it would fix the transaction's snapshot early, and expose the first write to conflicts.
+// columns compiles sql. It does so within the open transaction only if that holds the write lock, and may thus have
+// tables of its own. Otherwise it would fix the transaction's snapshot early, and expose the first write to conflicts.
 func (s *stream) columns(ctx context.Context, sql string) (names, types []string, err error) {
-	if !s.Tx.Wrote {
+	if s.db.transaction(s.Tx.ID).After.IsZero() {
 		return s.db.columns(ctx, "", sql)
 	}
 	names, types, err = s.db.columns(ctx, s.Tx.ID, sql)

@@ -37,8 +37,6 @@ type statement struct {
 }
 
 var (
-	errCounters = refuse("last_insert_rowid() and changes() see only the writes of their own transaction: " +
-		"use a transaction, RETURNING, or the result of the write")
 	errAlterColumn = refuse(`ALTER COLUMN ... TO is an extension of libSQL that is not supported: rebuild the table, ` +
 		`or configure drizzle-kit with dialect: "sqlite" instead of "turso"`)
 	errTimedOut = fault.New(fault.RequestTimeout,
@@ -136,8 +134,8 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 		}
 		return results[0], nil
 	case syntax.VerbRead, syntax.VerbExplain:
-		if st.ReadsCounters && s.CountersLost {
-			return nil, errCounters
+		if _, err := s.checkCounters(st); err != nil {
+			return nil, err
 		}
 		err = s.noteOutcome(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
 	case syntax.VerbForeignKeys:
@@ -239,7 +237,7 @@ func (s *stream) rollback(ctx context.Context) error {
 	return s.db.rollback(ctx, s.Tx.ID)
 }
 
-func (s *stream) leave() { s.Tx, s.CountersLost = transaction{}, s.CountersLost || s.Tx.Wrote }
+func (s *stream) leave() { s.Tx = transaction{} }
 
 func (s *stream) close(ctx context.Context) {
 	s.closed = true
@@ -297,15 +295,16 @@ func (s *stream) savepoint(ctx context.Context, st *statement) error {
 
 // write runs the given write statements atomically.
 func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result, error) {
-	if statements[0].ReadsCounters && s.CountersLost {
-		return nil, errCounters
+	counters, err := s.checkCounters(statements...)
+	if err != nil {
+		return nil, err
 	}
 	done, err := s.execProtected(ctx, statements)
 	if err != nil {
 		s.noteFailedWrite(ctx, statements[0])
 		return nil, err
 	}
-	s.Tx.Wrote, s.CountersLost = s.Tx.ID != "", s.Tx.ID == ""
+	s.noteCounters(counters)
 	results := make([]*result, len(statements))
 	for i, st := range statements {
 		res := &result{

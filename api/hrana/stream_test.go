@@ -69,18 +69,6 @@ func TestEndedTransaction(t *testing.T) {
 	}
 }
 
-func TestLostCounters(t *testing.T) {
-	c := connect(t)
-	const next = "INSERT INTO t (v) VALUES (last_insert_rowid())"
-	c.must("INSERT INTO t VALUES (7, 'a')", "CREATE VIEW last AS SELECT last_insert_rowid()")
-	c.want("SELECT last_insert_rowid()", "SQLITE_ERROR")
-	c.want(next, "SQLITE_ERROR")
-	c.wantBatch(chain("INSERT INTO t VALUES (8, 'b')", next), "|")
-	c.must("BEGIN", "INSERT INTO t VALUES (20, 'c')", next, "COMMIT")
-	c.want("SELECT changes()", "SQLITE_ERROR")
-	c.want("SELECT v FROM t ORDER BY id", "a b 8 c 20")
-}
-
 func TestRights(t *testing.T) {
 	c := connect(t)
 	reader := c.another()

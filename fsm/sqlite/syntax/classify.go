@@ -34,9 +34,9 @@ type Class struct {
 	Mode record.SQLMode // the transaction mode, for VerbBegin
 	On   bool           // the new setting, for VerbSetForeignKeys and VerbDeferForeignKeys
 	Name string         // the savepoint's name in lower case
-	// ReadsCounters is true if running the statement calls last_insert_rowid(), changes() or
-	// total_changes().
-	ReadsCounters bool
+	// Reads has the counters that the statement's text takes from earlier statements, and Sets those that the
+	// statement leaves to later ones.
+	Reads, Sets Counters
 }
 
 // Classify returns the class of a statement, judging by its text alone. Mistaking a write for a query, or
@@ -48,7 +48,7 @@ func Classify(sql string) (Class, error) {
 	var ended bool // true once a semicolon has ended the statement
 	switch word := FirstWord(sql); word {
 	case "SELECT", "VALUES", "":
-		return Class{Verb: VerbRead, ReadsCounters: ReadsCounters(sql)}, nil
+		return Class{Verb: VerbRead, Reads: countersRead(sql, 0)}, nil
 	case "EXPLAIN":
 		return Class{Verb: VerbExplain}, nil
 	case "VACUUM":
@@ -57,7 +57,11 @@ func Classify(sql string) (Class, error) {
 		}
 		return Class{Verb: VerbWrite}, nil
 	case "WITH":
-		return Class{Verb: l.verbAfterWith(), ReadsCounters: ReadsCounters(sql)}, nil
+		if c.Verb, c.Sets = VerbWrite, l.countersSetAfterWith(); c.Sets == 0 {
+			c.Verb = VerbRead
+		}
+		c.Reads = countersRead(sql, c.Sets)
+		return c, nil
 	case "PRAGMA":
 		if _, end := l.statement(); end == tokenUnterminated {
 			return c, refuse("incomplete input")
@@ -70,7 +74,11 @@ func Classify(sql string) (Class, error) {
 			return c, errNear(token)
 		}
 	default:
-		return Class{Verb: VerbWrite, ReadsCounters: CountsRows(sql) && ReadsCounters(sql)}, nil
+		c = Class{Verb: VerbWrite, Sets: countersSet(word)}
+		if c.Sets != 0 || createsTableFromQuery(sql) {
+			c.Reads = countersRead(sql, c.Sets)
+		}
+		return c, nil
 	}
 	for l.accept(";") {
 		ended = true
@@ -170,8 +178,9 @@ func ParseSavepoint(sql []byte) (op record.SQLStepOp, name string) {
 	return record.StepExec, ""
 }
 
-// verbAfterWith finds the statement that follows the common table expressions.
-func (l *lexer) verbAfterWith() Verb {
+// countersSetAfterWith finds the statement that follows the common table expressions. It returns the counters that the
+// statement sets, which are none if it is a query.
+func (l *lexer) countersSetAfterWith() Counters {
 	depth := 0
 	for kind, token := l.next(); kind != tokenEnd; kind, token = l.next() {
 		switch token {
@@ -179,12 +188,13 @@ func (l *lexer) verbAfterWith() Verb {
 			depth++
 		case ")":
 			depth--
-			if depth == 0 && (l.accept("INSERT") || l.accept("REPLACE") || l.accept("UPDATE") || l.accept("DELETE")) {
-				return VerbWrite
+			ahead := *l
+			if _, verb := ahead.next(); depth == 0 && countersSet(verb) != 0 {
+				return countersSet(verb)
 			}
 		}
 	}
-	return VerbRead
+	return 0
 }
 
 // mode reads what follows BEGIN.

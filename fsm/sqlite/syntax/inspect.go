@@ -42,21 +42,6 @@ func FirstWord(sql string) string {
 	}
 }
 
-// ReadsCounters reports whether a statement calls last_insert_rowid(), changes() or
-// total_changes().
-func ReadsCounters(sql string) bool {
-	l := lexer{text: sql}
-	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
-		switch strings.ToLower(word) {
-		case "last_insert_rowid", "changes", "total_changes":
-			if l.accept("(", ")") {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // TruncatedTable returns the table of an unconditional DELETE, as it is written in sql.
 func TruncatedTable(sql string) (table string, ok bool) {
 	l := lexer{text: sql}

@@ -1,0 +1,44 @@
+package hrana
+
+import "testing"
+
+const insertRowID = "INSERT INTO t (v) VALUES (last_insert_rowid())"
+
+func TestCountersOfEarlierTransactions(t *testing.T) {
+	c := connect(t)
+	c.must("INSERT INTO t VALUES (7, 'a')", "CREATE VIEW last AS SELECT last_insert_rowid()")
+	for _, sql := range []string{
+		insertRowID, "SELECT last_insert_rowid()", "SELECT changes()", "VALUES (total_changes())",
+		`SELECT "LAST_INSERT_ROWID" ( )`, "SELECT [changes](*)", "WITH a AS (SELECT changes()) SELECT * FROM a",
+		"CREATE TABLE copy AS SELECT last_insert_rowid()", "INSERT INTO t (v) VALUES ('b') RETURNING changes()",
+		"UPDATE t SET v = 'b' RETURNING last_insert_rowid()",
+	} {
+		c.want(sql, "SQLITE_ERROR")
+		c.another().want(sql, "SQLITE_ERROR")
+		c.another().wantBatch(atomic(sql), "|SQLITE_ERROR|-|")
+	}
+	c.must("BEGIN", "INSERT INTO t VALUES (8, 'b')", "COMMIT")
+	c.want("SELECT changes()", "SQLITE_ERROR")
+	c.want("SELECT 'changes()', v AS changes FROM t ORDER BY id", "changes() a changes() b")
+}
+
+func TestCountersInTransaction(t *testing.T) {
+	c := connect(t)
+	c.must("INSERT INTO t VALUES (7, 'a')", "BEGIN", "CREATE TABLE u (n)")
+	c.want("SELECT changes()", "SQLITE_ERROR")
+	c.must("UPDATE t SET v = 'b'")
+	c.want("SELECT changes()", "1")
+	c.want(insertRowID, "SQLITE_ERROR")
+	c.must("WITH a AS (SELECT 20) INSERT INTO t SELECT *, 'c' FROM a", "DELETE FROM u", insertRowID, "COMMIT")
+	c.want("SELECT v FROM t ORDER BY id", "b c 20")
+}
+
+func TestCountersInBatch(t *testing.T) {
+	c := connect(t)
+	c.want("INSERT INTO t VALUES (7, 'a') RETURNING last_insert_rowid()", "7")
+	c.wantBatch(chain("INSERT INTO t VALUES (8, 'b')", insertRowID), "|")
+	c.wantBatch(atomic("INSERT INTO t VALUES (20, 'c')", insertRowID), "||||-")
+	c.wantBatch(chain("UPDATE t SET v = 'd' WHERE id = 7", insertRowID), "|SQLITE_ERROR")
+	c.wantBatch(atomic("DELETE FROM t", insertRowID), "||SQLITE_ERROR|-|")
+	c.want("SELECT v FROM t ORDER BY id", "d b 8 c 20")
+}
