@@ -12,6 +12,11 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
+// errWebSocket answers the handshake with which libSQL's clients open a ws:// or wss:// URL. It takes precedence over
+// authentication, because those clients send their token only after the handshake.
+var errWebSocket = fault.New(fault.InvalidArgument,
+	"WebSocket is not supported: use a URL with http:// instead of ws://, or with https:// instead of wss://")
+
 // isHrana reports whether a path belongs to libSQL's protocol.
 func isHrana(path string) bool {
 	return strings.HasPrefix(path, "/v2/") || strings.HasPrefix(path, "/v3/")

@@ -76,3 +76,14 @@ func TestHranaRemembersPragma(t *testing.T) {
 		}
 	}
 }
+
+func TestWebSocketIsRefused(t *testing.T) {
+	t.Parallel()
+	f := newKeyedFixture(t)
+	handshake := headers{"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Key": "AAECAwQFBgcICQoLDA0ODw=="}
+	for _, path := range []string{"/", "/database"} {
+		a := f.do("GET", path, "", handshake)
+		a.want(t, 400, "invalid_argument")
+		a.contains(t, "http:// instead of ws://")
+	}
+}

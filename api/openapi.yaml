@@ -3395,6 +3395,7 @@ paths:
           content:
             text/html:
               schema: {type: string}
+        '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
     head:
       tags: [operation]

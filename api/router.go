@@ -132,6 +132,9 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 	if err := r.body.expect(r.Request); err != nil {
 		return err
 	}
+	if r.Header["Sec-Websocket-Key"] != nil { // Unlike Upgrade, this header passes through proxies.
+		return errWebSocket
+	}
 	if unauthorized != nil {
 		rr.refusals.note(w, r, unauthorized)
 		return unauthorized
