@@ -91,7 +91,7 @@ type leaderBody struct {
 func (h *clusterHandlers) transferLeadership(w *response, r *request) error {
 	var body leaderBody
 	if r.ContentLength != 0 {
-		if err := r.decodeJSON(&body); err != nil {
+		if err := r.decodeOptionalJSON(&body); err != nil {
 			return err
 		}
 	}

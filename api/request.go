@@ -182,6 +182,20 @@ func (r *request) decodeJSON(v any) error {
 	if err != nil {
 		return err
 	}
+	return r.decodeObject(text, v)
+}
+
+// decodeOptionalJSON is like decodeJSON, but leaves v unchanged if the body is null, which generated clients send in
+// place of an optional body.
+func (r *request) decodeOptionalJSON(v any) error {
+	text, err := r.body.readJSON(r.Request)
+	if err != nil || string(bytes.Trim(text, wire.Space)) == "null" {
+		return err
+	}
+	return r.decodeObject(text, v)
+}
+
+func (r *request) decodeObject(text []byte, v any) error {
 	// Fast path: a single pass is enough if the body is valid, has no unknown fields, and has no nested
 	// objects whose field names must be checked.
 	if r.route.body.Inner == nil && jsontext.Value(text).Kind() == '{' &&

@@ -122,6 +122,17 @@ func TestSQLValues(t *testing.T) {
 	f.post(queryPath, `{"sql":"SELECT CAST(x'61ff62' AS TEXT) AS v"}`).want(t, 200, `{"rows":[{"v":"a`+"\uFFFD"+`b"}],"columns":["v"]}`)
 }
 
+// TestPlaceholdersOfGeneratedClients checks what generated clients send for a member or a body that is not set.
+func TestPlaceholdersOfGeneratedClients(t *testing.T) {
+	t.Parallel()
+	f := newSQLFixture(t)
+	f.post(execPath, `{"sql":"CREATE TABLE generated (a)","statements":[ ]}`).want(t, 200, `{"rows_affected":0,"last_insert_id":0}`)
+	f.post(execPath, `{"statements":[]}`).want(t, 400, "invalid_argument")
+	f.post("/v1/sql/live", `{"sql":"SELECT * FROM absent","statements":[]}`).want(t, 400, "sqlite_error")
+	f.post("/v1/state/n/add", "null").contains(t, `"value":1`)
+	f.post("/v1/sql/begin", "null").contains(t, `"transaction"`)
+}
+
 // TestSQLRefused checks that refused statements have no effect.
 func TestSQLRefused(t *testing.T) {
 	t.Parallel()
@@ -162,7 +173,7 @@ func TestSQLRefused(t *testing.T) {
 		{queryPath + "?min_offset=99&wait_ms=1", `{"sql":"SELECT 1"}`, 503, "stale_read"},
 
 		{execPath, `{}`, 422, "unprocessable"},
-		{execPath, `{"sql":"DELETE FROM t","statements":[]}`, 422, "unprocessable"},
+		{execPath, `{"sql":"DELETE FROM t","statements":[{"sql":"DELETE FROM t"}]}`, 422, "unprocessable"},
 		{execPath, `{"statements":{}}`, 422, "unprocessable"},
 		{execPath, `{"statements":[1]}`, 422, "unprocessable"},
 		{execPath, `{"statements":[{}]}`, 422, "unprocessable"},

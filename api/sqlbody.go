@@ -99,7 +99,7 @@ func (b *execBody) exec(g sqlGrant) (x exec, err error) {
 		}
 	}
 	x.SQLExec = record.NewSQLExec()
-	x.format, x.transactionMember, x.several = b.rowFormat, b.transactionMember, !wire.IsNull(b.Statements)
+	x.format, x.transactionMember, x.several = b.rowFormat, b.transactionMember, hasStatements(b.Statements, b.SQL)
 	switch {
 	case x.several && b.Statements.Kind() != '[':
 		err = wire.Unprocessable("statements must be an array")
@@ -118,6 +118,12 @@ func (b *execBody) exec(g sqlGrant) (x exec, err error) {
 		err = x.add(g, &b.writeBody)
 	}
 	return x, err
+}
+
+// hasStatements reports whether a body is a list of statements. An empty list beside "sql" counts as absent, because
+// generated clients send one for a member that is not set.
+func hasStatements(statements, sql jsontext.Value) bool {
+	return !wire.IsNull(statements) && (wire.IsNull(sql) || !isEmptyArray(statements))
 }
 
 // add appends a statement to x.

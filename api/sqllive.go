@@ -106,7 +106,7 @@ func (b *liveBody) statements(g sqlGrant) ([]sqlStatement, error) {
 
 func (b *liveBody) list() ([]statementBody, error) {
 	switch {
-	case wire.IsNull(b.Statements):
+	case !hasStatements(b.Statements, b.SQL):
 		return []statementBody{b.statementBody}, nil
 	case b.Statements.Kind() != '[':
 		return nil, wire.Unprocessable("statements must be an array")

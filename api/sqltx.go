@@ -47,7 +47,7 @@ func (b *beginBody) timeout() (time.Duration, error) {
 func (h *sqlHandlers) begin(w *response, r *request) error {
 	var body beginBody
 	if r.ContentLength != 0 {
-		if err := r.decodeJSON(&body); err != nil {
+		if err := r.decodeOptionalJSON(&body); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func (h *keyHandlers) add(w *response, r *request) error {
 	// Browsers must send a JSON body. Otherwise a page of any origin could send this request without a CORS
 	// preflight.
 	if r.ContentLength != 0 || r.Header["Origin"] != nil {
-		if err := r.decodeJSON(&body); err != nil {
+		if err := r.decodeOptionalJSON(&body); err != nil {
 			return err
 		}
 	}
