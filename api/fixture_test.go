@@ -115,7 +115,8 @@ func newFixtureOn(t testing.TB, n *node.Node, change func(*Config)) *fixture {
 }
 
 // loadSpec returns the parsed openapi.yaml, changed so that schemas marked x-closed allow no additional
-// properties. The published schemas allow them, because clients must tolerate new fields.
+// properties. The published schemas allow them, because clients must tolerate new fields. It also enforces the forms
+// in x-oneOf.
 func loadSpec(t testing.TB) *openapi3.T {
 	t.Helper()
 	spec, err := parseSpec()
@@ -127,7 +128,7 @@ func loadSpec(t testing.TB) *openapi3.T {
 
 var parseSpec = sync.OnceValues(func() (*openapi3.T, error) {
 	closed := bytes.ReplaceAll(openapi, []byte("x-closed: true"), []byte("additionalProperties: false"))
-	return openapi3.NewLoader().LoadFromData(closed)
+	return openapi3.NewLoader().LoadFromData(bytes.ReplaceAll(closed, []byte("x-oneOf:"), []byte("oneOf:")))
 })
 
 // answer is an HTTP response whose body has been read completely.

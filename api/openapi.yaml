@@ -1,3 +1,9 @@
+# Generators of clients read this file. TestDescriptionSuitsGenerators has the rules that they need.
+#
+# x-closed      The object has no other members today. Clients must tolerate new ones, so only tests enforce it.
+# x-oneOf       The exact forms of a value. Generated clients cannot tell them apart, so only tests enforce it.
+# x-go-type     The type in clients that oapi-codegen generates, which must stay the same between releases.
+# format: int   An integer that fits in 32 bits. Unlike int32, it is an int in Go.
 openapi: 3.0.3
 info:
   title: KissVDB
@@ -71,7 +77,7 @@ paths:
         - name: limit
           in: query
           description: The maximum number of items to return. Values over 1000 count as 1000.
-          schema: {type: integer, minimum: 1, default: 100}
+          schema: {type: integer, format: int, minimum: 1, default: 100}
         - name: after
           in: query
           description: Only keys after this one. Pass the last key of a page to get the next page.
@@ -1754,7 +1760,7 @@ paths:
             Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
           content:
             application/x-ndjson:
-              schema: {type: string}
+              schema: {type: string, format: binary}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2151,7 +2157,7 @@ paths:
         - name: limit
           in: query
           description: The number of documents in the view, at most MAX_DOC_FIND. Requires `snapshot=1` and `collection`. Cannot be combined with `types`, `key_prefix` or `tables`.
-          schema: {type: integer, minimum: 1}
+          schema: {type: integer, format: int, minimum: 1}
         - name: sort
           in: query
           description: The sort order as in a find, except `$score`, given as comma-separated paths or a JSON array. Requires `limit`. The default order is by id.
@@ -2219,7 +2225,7 @@ paths:
           schema: {type: string}
         - name: limit
           in: query
-          schema: {type: integer, minimum: 1}
+          schema: {type: integer, format: int, minimum: 1}
         - name: sort
           in: query
           schema: {type: string}
@@ -2272,7 +2278,8 @@ paths:
 
         With `Accept: application/x-ndjson`, the answer is not limited: the first line has `columns` and `types`, and each further line is
         a row. If an error occurs, it is the last line, an object with `error`. Within a `transaction`, such an answer is
-        limited to 64 MiB.
+        limited to 64 MiB. The weights in `Accept` decide between the two types, and a tie selects NDJSON if the header names it. Generated
+        clients accept all types that a response lists, so the response below lists only JSON.
 
         An NDJSON query fails with `overloaded` if 4 GiB are written to the database
         while it runs. A client may read nothing for two minutes, and then for up to another hour. In that hour, the response
@@ -2303,8 +2310,6 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SQLRows'}
-            application/x-ndjson:
-              schema: {type: string}
         '400': {$ref: '#/components/responses/BadSQL'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2943,7 +2948,7 @@ paths:
               properties:
                 id: {type: string, minLength: 1}
                 address: {type: string, minLength: 1, description: 'The peer address of the node, as host:port.'}
-                voter: {type: boolean, nullable: true, default: true, description: 'If false, the node becomes a read replica.'}
+                voter: {type: boolean, nullable: true, description: 'If false, the node becomes a read replica. The default is true.'}
       responses:
         '200': {$ref: '#/components/responses/OK'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -3111,7 +3116,7 @@ paths:
                 files:
                   type: array
                   description: The files of the last backup.
-                  items: {type: object}
+                  items: {type: object, additionalProperties: true}
       responses:
         '200':
           description: The files that the destination lacks.
@@ -3350,11 +3355,11 @@ paths:
         - name: seconds
           in: query
           description: How long `profile` and `trace` record.
-          schema: {type: integer, minimum: 1, maximum: 300, default: 30}
+          schema: {type: integer, format: int, minimum: 1, maximum: 300, default: 30}
         - name: debug
           in: query
           description: With 1 or 2, the profile is returned as text. This does not apply to `profile` and `trace`.
-          schema: {type: integer, minimum: 0, maximum: 2, default: 0}
+          schema: {type: integer, format: int, minimum: 0, maximum: 2, default: 0}
       responses:
         '200':
           description: The profile.
@@ -3621,7 +3626,7 @@ components:
       name: wait_ms
       in: query
       description: The longest time to wait for the offset, up to REQUEST_TIMEOUT_SECS.
-      schema: {type: integer, minimum: 0, default: 5000}
+      schema: {type: integer, format: int, minimum: 0, default: 5000}
     Consistency:
       name: consistency
       in: query
@@ -3659,7 +3664,7 @@ components:
         How many milliseconds the SQL of the request may run. On `/v1/sql/begin`, the timeout applies to the whole transaction. SQL that
         exceeds it fails with `SQLITE_INTERRUPT` and has no effect. Unless the request uses a token, the timeout replaces the default limits
         on execution steps, database growth and time.
-      schema: {type: integer, minimum: 1, maximum: 604800000}
+      schema: {type: integer, format: int, minimum: 1, maximum: 604800000}
     BusyTimeout:
       name: Kiss-Busy-Timeout
       in: header
@@ -3682,7 +3687,7 @@ components:
       schema: {type: string}
     KissDrafts:
       description: How many of the last statements, including this one, are not in the log. Keep them for `/v1/sql/redo`.
-      schema: {type: integer, minimum: 1}
+      schema: {type: integer, format: int, minimum: 1}
     KissOffset:
       description: The offset that this answer reflects.
       required: true
@@ -3713,7 +3718,7 @@ components:
     RetryAfter:
       description: Seconds to wait before a retry.
       required: true
-      schema: {type: integer, minimum: 1}
+      schema: {type: integer, format: int, minimum: 1}
 
   responses:
     OK:
@@ -3993,7 +3998,8 @@ components:
   schemas:
     Uint64:
       type: integer
-      format: uint64
+      format: int64
+      x-go-type: uint64
       minimum: 0
     ErrorCode:
       type: string
@@ -4041,7 +4047,7 @@ components:
         retryable: {type: boolean, description: A retry may succeed.}
         leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself.'}
         offset: {$ref: '#/components/schemas/Uint64'}
-        operation: {type: integer, minimum: 0, description: Index of the operation that failed.}
+        operation: {type: integer, format: int, minimum: 0, description: Index of the operation that failed.}
     HranaBaton:
       type: string
       nullable: true
@@ -4057,7 +4063,7 @@ components:
       type: object
       properties:
         sql: {type: string, description: One statement.}
-        sql_id: {type: integer, description: 'The id of a text that was saved with `store_sql`, as an alternative to `sql`.'}
+        sql_id: {type: integer, format: int, description: 'The id of a text that was saved with `store_sql`, as an alternative to `sql`.'}
         args: {type: array, items: {$ref: '#/components/schemas/HranaValue'}}
         named_args:
           type: array
@@ -4067,7 +4073,7 @@ components:
             properties:
               name: {type: string}
               value: {$ref: '#/components/schemas/HranaValue'}
-        want_rows: {type: boolean, default: true}
+        want_rows: {type: boolean, description: The default is true.}
     HranaBatch:
       type: object
       required: [steps]
@@ -4081,6 +4087,7 @@ components:
               stmt: {$ref: '#/components/schemas/HranaStatement'}
               condition:
                 type: object
+                additionalProperties: true
                 nullable: true
                 description: '`type` is `ok` or `error` with `step`, `not` with `cond`, `and` or `or` with `conds`, or `is_autocommit`.'
     HranaPipeline:
@@ -4099,7 +4106,7 @@ components:
               stmt: {$ref: '#/components/schemas/HranaStatement'}
               batch: {$ref: '#/components/schemas/HranaBatch'}
               sql: {type: string}
-              sql_id: {type: integer}
+              sql_id: {type: integer, format: int}
     HranaResults:
       type: object
       required: [baton, base_url, results]
@@ -4115,7 +4122,7 @@ components:
             x-closed: true
             properties:
               type: {type: string, enum: [ok, error]}
-              response: {type: object, description: 'Has the same `type` as the request, and `result` or `is_autocommit` if the request returns a value.'}
+              response: {type: object, additionalProperties: true, description: 'Has the same `type` as the request, and `result` or `is_autocommit` if the request returns a value.'}
               error:
                 type: object
                 required: [message, code]
@@ -4129,20 +4136,19 @@ components:
       required: [sql]
       properties:
         sql: {type: string, description: 'One statement, or `CALL name` for a statement of the token or of its set (see the security scheme `bearer`).'}
-        params:
-          nullable: true
-          description: 'Parameters: an array by position, or an object by name for `:a`, `@a` and `$a`.'
-          oneOf:
-            - type: array
-              items: {$ref: '#/components/schemas/SQLParam'}
-            - type: object
-              additionalProperties: {$ref: '#/components/schemas/SQLParam'}
+        params: {$ref: '#/components/schemas/SQLParams'}
+    SQLParams:
+      description: |
+        An array of values by position, or an object of values by name for `:a`, `@a` and `$a`. `true` and `false` become 1 and 0. A whole
+        number that fits in 64 bits is an integer, any other number a real. `{"blob": "AQID"}` is a blob in base64.
+      nullable: true
+      x-oneOf:
+        - {type: array, items: {$ref: '#/components/schemas/SQLParam'}}
+        - {type: object, nullable: true, additionalProperties: {$ref: '#/components/schemas/SQLParam'}}
     SQLParam:
       nullable: true
-      description: |
-        `true` and `false` become 1 and 0. A whole number that fits in 64 bits is an integer, any other number a real. `{"blob": "AQID"}`
-        is a blob in base64.
-      oneOf:
+      description: Null, a boolean, a number, a string or an `SQLBlob`.
+      x-oneOf:
         - {type: boolean}
         - {type: number}
         - {type: string}
@@ -4176,7 +4182,8 @@ components:
       properties:
         expect_rows:
           type: integer
-          format: uint64
+          format: int64
+          x-go-type: uint64
           minimum: 0
           nullable: true
           description: Unless the statement changes this many rows, the request fails with 409 `rows_mismatch` and writes nothing.
@@ -4194,7 +4201,7 @@ components:
           description: |
             `immediate`, the default, waits for the write lock at once. `deferred` waits for the lock at its first write, which fails with
             `SQLITE_BUSY_SNAPSHOT` if the database has changed since the transaction's first query. `read` never writes.
-        timeout_ms: {type: integer, minimum: 1, maximum: 60000, nullable: true, description: 'How many milliseconds the transaction may be idle. The default is 5,000.'}
+        timeout_ms: {type: integer, format: int, minimum: 1, maximum: 60000, nullable: true, description: 'How many milliseconds the transaction may be idle. The default is 5,000.'}
     SQLTransaction:
       type: object
       required: [transaction]
@@ -4216,14 +4223,7 @@ components:
         - type: object
           properties:
             sql: {type: string}
-            params:
-              nullable: true
-              description: 'Parameters: an array by position, or an object by name for `:a`, `@a` and `$a`.'
-              oneOf:
-                - type: array
-                  items: {$ref: '#/components/schemas/SQLParam'}
-                - type: object
-                  additionalProperties: {$ref: '#/components/schemas/SQLParam'}
+            params: {$ref: '#/components/schemas/SQLParams'}
             statements:
               type: array
               minItems: 1
@@ -4238,14 +4238,7 @@ components:
         - type: object
           properties:
             sql: {type: string, description: 'One statement, a script, or `CALL name` for a statement of the token or of its set.'}
-            params:
-              nullable: true
-              description: 'Parameters: an array by position, or an object by name for `:a`, `@a` and `$a`.'
-              oneOf:
-                - type: array
-                  items: {$ref: '#/components/schemas/SQLParam'}
-                - type: object
-                  additionalProperties: {$ref: '#/components/schemas/SQLParam'}
+            params: {$ref: '#/components/schemas/SQLParams'}
             script: {type: boolean, nullable: true, description: '`sql` contains many statements. They take `params` by name.'}
             statements:
               type: array
@@ -4259,7 +4252,7 @@ components:
         is included.
       additionalProperties:
         nullable: true
-        oneOf:
+        x-oneOf:
           - {type: number}
           - {type: string}
     SQLValues:
@@ -4267,14 +4260,15 @@ components:
       description: 'The values in the order of the columns, with `"rows": "arrays"`.'
       items:
         nullable: true
-        oneOf:
+        x-oneOf:
           - {type: number}
           - {type: string}
           - {$ref: '#/components/schemas/SQLBlob'}
     SQLFound:
       type: array
       items:
-        oneOf:
+        description: An `SQLRow`, which is an object, or with `"rows":"arrays"` an array of `SQLValues`.
+        x-oneOf:
           - $ref: '#/components/schemas/SQLRow'
           - $ref: '#/components/schemas/SQLValues'
     SQLColumns:
@@ -4294,16 +4288,16 @@ components:
         columns: {$ref: '#/components/schemas/SQLColumns'}
         types: {$ref: '#/components/schemas/SQLTypes'}
     SQLRowID:
-      description: The rowid of the last row that this request inserted, or 0.
-      oneOf:
-        - {type: integer}
+      description: The rowid of the last row that this request inserted, or 0. It is a string only if `big_integers` asks for that.
+      anyOf:
+        - {type: integer, format: int64, x-go-type: int}
         - {type: string}
     SQLExecuted:
       type: object
       required: [rows_affected, last_insert_id]
       x-closed: true
       properties:
-        rows_affected: {type: integer, minimum: 0, description: 'Rows inserted, changed or deleted. 0 for changes of the schema.'}
+        rows_affected: {type: integer, format: int64, x-go-type: int, minimum: 0, description: 'Rows inserted, changed or deleted. 0 for changes of the schema.'}
         last_insert_id: {$ref: '#/components/schemas/SQLRowID'}
         rows: {$ref: '#/components/schemas/SQLFound'}
         columns: {$ref: '#/components/schemas/SQLColumns'}
@@ -4313,8 +4307,8 @@ components:
       required: [statements, rows_affected, last_insert_id, results]
       x-closed: true
       properties:
-        statements: {type: integer, minimum: 1, description: The number of statements in the script.}
-        rows_affected: {type: integer, minimum: 0, description: The total of all statements.}
+        statements: {type: integer, format: int, minimum: 1, description: The number of statements in the script.}
+        rows_affected: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The total of all statements.}
         last_insert_id: {$ref: '#/components/schemas/SQLRowID'}
         results:
           type: array
@@ -4322,7 +4316,17 @@ components:
           description: The results of the first statements.
           items: {$ref: '#/components/schemas/SQLExecuted'}
     SQLDone:
-      oneOf:
+      type: object
+      description: An `SQLExecuted` for one statement, an `SQLScripted` for a script, and only `results` for `statements`.
+      properties:
+        rows_affected: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        last_insert_id: {$ref: '#/components/schemas/SQLRowID'}
+        rows: {$ref: '#/components/schemas/SQLFound'}
+        columns: {$ref: '#/components/schemas/SQLColumns'}
+        types: {$ref: '#/components/schemas/SQLTypes'}
+        statements: {type: integer, format: int, minimum: 1}
+        results: {type: array, items: {$ref: '#/components/schemas/SQLExecuted'}}
+      x-oneOf:
         - $ref: '#/components/schemas/SQLExecuted'
         - $ref: '#/components/schemas/SQLScripted'
         - type: object
@@ -4340,37 +4344,37 @@ components:
       properties:
         key: {type: string}
         value: {nullable: true, description: 'Any JSON, as it was sent.'}
-        revision: {type: integer, minimum: 1}
-        expires_at_ms: {type: integer, minimum: 0, nullable: true, description: 'The expiry time in Unix milliseconds, or null if the item never expires.'}
+        revision: {type: integer, format: int64, x-go-type: int, minimum: 1}
+        expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true, description: 'The expiry time in Unix milliseconds, or null if the item never expires.'}
     Put:
       type: object
       required: [value]
       properties:
         value: {nullable: true, description: 'Any JSON value of at most MAX_JSON_BYTES in compact form, nested at most 128 levels deep.'}
-        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Delete the item after this many milliseconds.}
+        ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true, description: Delete the item after this many milliseconds.}
         keep_ttl: {type: boolean, nullable: true, description: 'Keep the current expiry, if there is one. Cannot be combined with `ttl_ms`.'}
-        if_revision: {type: integer, minimum: 0, nullable: true, description: Write only if this is the current revision. 0 requires that the item does not exist.}
+        if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true, description: Write only if this is the current revision. 0 requires that the item does not exist.}
     Add:
       type: object
       properties:
-        by: {type: integer, format: int64, default: 1, nullable: true}
+        by: {type: integer, format: int64, nullable: true, description: The default is 1.}
         min: {type: integer, format: int64, nullable: true, description: The lowest sum that is accepted.}
         max: {type: integer, format: int64, nullable: true, description: The highest sum that is accepted.}
-        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Applies only if the key is created. An existing key keeps its expiry.}
+        ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true, description: Applies only if the key is created. An existing key keeps its expiry.}
     Touch:
       type: object
       required: [ttl_ms]
       properties:
-        ttl_ms: {type: integer, minimum: 0}
-        if_revision: {type: integer, minimum: 0, nullable: true}
+        ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
     PutResult:
       type: object
       required: [key, revision, expires_at_ms]
       x-closed: true
       properties:
         key: {type: string}
-        revision: {type: integer, minimum: 1}
-        expires_at_ms: {type: integer, minimum: 0, nullable: true}
+        revision: {type: integer, format: int64, x-go-type: int, minimum: 1}
+        expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
     BatchGet:
       type: object
       required: [keys]
@@ -4388,13 +4392,17 @@ components:
         results:
           type: array
           items:
+            type: object
+            additionalProperties: true
             nullable: true
-            allOf: [{$ref: '#/components/schemas/Item'}]
+            description: An `Item`, or null if the key does not exist.
+            x-go-type: Item
+            x-oneOf: [{$ref: '#/components/schemas/Item'}]
     BatchPut:
       type: object
       required: [operations]
       properties:
-        atomic: {type: boolean, nullable: true, default: false}
+        atomic: {type: boolean, nullable: true}
         operations:
           type: array
           minItems: 1
@@ -4406,8 +4414,8 @@ components:
               key: {type: string, minLength: 1}
               value: {nullable: true}
               keep_ttl: {type: boolean, nullable: true}
-              ttl_ms: {type: integer, minimum: 0, nullable: true}
-              if_revision: {type: integer, minimum: 0, nullable: true}
+              ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
     BatchPutResult:
       type: object
       required: [results]
@@ -4416,22 +4424,19 @@ components:
         results:
           type: array
           items:
-            oneOf:
-              - type: object
-                required: [status, key, revision, expires_at_ms]
-                x-closed: true
-                properties:
-                  status: {type: string, enum: [ok]}
-                  key: {type: string}
-                  revision: {type: integer, minimum: 1}
-                  expires_at_ms: {type: integer, minimum: 0, nullable: true}
-              - type: object
-                required: [status, key, error]
-                x-closed: true
-                properties:
-                  status: {type: string, enum: [error]}
-                  key: {type: string}
-                  error: {$ref: '#/components/schemas/ErrorPair'}
+            type: object
+            required: [status, key]
+            x-closed: true
+            description: A written key has `revision` and `expires_at_ms`, and a refused key has `error`.
+            properties:
+              status: {type: string, enum: [ok, error]}
+              key: {type: string}
+              revision: {type: integer, format: int64, x-go-type: int, minimum: 1}
+              expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              error: {$ref: '#/components/schemas/ErrorPair'}
+            x-oneOf:
+              - {properties: {status: {enum: [ok]}}, required: [revision, expires_at_ms], maxProperties: 4}
+              - {properties: {status: {enum: [error]}}, required: [error], maxProperties: 3}
     Deleted:
       type: object
       required: [deleted]
@@ -4442,7 +4447,7 @@ components:
       type: string
       pattern: '^[A-Za-z0-9_-][A-Za-z0-9_.-]*$'
       description: At most MAX_COLLECTION_LEN bytes.
-    Dim: {type: integer, minimum: 1}
+    Dim: {type: integer, format: int, minimum: 1}
     Metric: {type: string, enum: [cosine, dot, euclidean]}
     Document:
       type: object
@@ -4450,15 +4455,15 @@ components:
       x-closed: true
       properties:
         id: {type: string}
-        revision: {type: integer, minimum: 1}
+        revision: {type: integer, format: int64, x-go-type: int, minimum: 1}
         doc: {nullable: true, description: 'Any JSON, as it was sent. Missing only after a write whose result the token may not read.'}
-        expires_at_ms: {type: integer, minimum: 1, description: The expiry time in Unix milliseconds. Missing if the document does not expire.}
+        expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 1, description: The expiry time in Unix milliseconds. Missing if the document does not expire.}
     Find:
       type: object
       properties:
-        filter: {type: object, description: Which documents to find., nullable: true}
-        filters: {type: object, description: The same as filter., nullable: true}
-        limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
+        filter: {type: object, additionalProperties: true, description: Which documents to find., nullable: true}
+        filters: {type: object, additionalProperties: true, description: The same as filter., nullable: true}
+        limit: {type: integer, format: int, minimum: 1, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND. The default is 20.}
         sort:
           description: |
             The fields to sort by, such as `["city", "-age"]`; a minus reverses the order. `$id` is the id. Documents without the field come
@@ -4511,11 +4516,11 @@ components:
             words of nine or more. If the text has no words, all documents match, ordered by id.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        prefix: {type: boolean, nullable: true, default: false, description: Treat the last word of the text as a prefix. It may also have one typo if it has five or more letters and no known word begins with it.}
+        prefix: {type: boolean, nullable: true, description: Treat the last word of the text as a prefix. It may also have one typo if it has five or more letters and no known word begins with it.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
         syntax: {$ref: '#/components/schemas/TextSyntax'}
-        filter: {type: object, description: Only documents that match., nullable: true}
-        filters: {type: object, description: The same as filter., nullable: true}
+        filter: {type: object, additionalProperties: true, description: Only documents that match., nullable: true}
+        filters: {type: object, additionalProperties: true, description: The same as filter., nullable: true}
         sort:
           description: As in a find, but `-$score` may be combined with other fields. By default the best matches come first.
           nullable: true
@@ -4523,8 +4528,8 @@ components:
             - type: string
             - {type: array, minItems: 1, maxItems: 8, items: {type: string}}
         fields: {type: array, nullable: true, minItems: 1, maxItems: 64, items: {type: string}, description: Return only these fields of the documents.}
-        limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
-        offset: {type: integer, minimum: 0, maximum: 10000, default: 0, nullable: true, description: How many hits to skip.}
+        limit: {type: integer, format: int, minimum: 1, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND. The default is 20.}
+        offset: {type: integer, format: int, minimum: 0, maximum: 10000, nullable: true, description: How many hits to skip. The default is 0.}
         facets: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: Count the values of these fields among all matches. Paths pass through arrays.}
         highlight: {type: boolean, nullable: true, description: Also return where the words occur in each hit.}
     DocHits:
@@ -4547,8 +4552,8 @@ components:
                 description: |
                   Maps the path of each matching string, such as `title` or `tags.0`, to the ranges `[from, to]` of its matches in code
                   points; `to` is exclusive.
-                additionalProperties: {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {type: integer}}}
-        count: {type: integer, description: How many documents match.}
+                additionalProperties: {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {type: integer, format: int}}}
+        count: {type: integer, format: int64, x-go-type: int, description: How many documents match.}
         facets:
           type: object
           description: For each field, its 100 most frequent values. The elements of an array count instead of the array.
@@ -4559,17 +4564,17 @@ components:
               required: [value, count]
               properties:
                 value: {description: Any JSON value., nullable: true}
-                count: {type: integer}
+                count: {type: integer, format: int64, x-go-type: int}
     Question:
       type: object
       required: [text]
       properties:
         text: {type: string, minLength: 1, description: The question of at most 4 KiB. It is sent to the provider. It has no operators.}
         language: {$ref: '#/components/schemas/Language'}
-        filter: {type: object, nullable: true, description: Only documents that match. It may use `$id` and the setting's `filter_fields`.}
-        filters: {type: object, description: The same as filter., nullable: true}
-        limit: {type: integer, minimum: 1, maximum: 100, default: 5, nullable: true}
-        per_document: {type: integer, minimum: 1, maximum: 100000, default: 1, nullable: true, description: The maximum number of hits from one document.}
+        filter: {type: object, additionalProperties: true, nullable: true, description: Only documents that match. It may use `$id` and the setting's `filter_fields`.}
+        filters: {type: object, additionalProperties: true, description: The same as filter., nullable: true}
+        limit: {type: integer, format: int, minimum: 1, maximum: 100, nullable: true, description: The default is 5.}
+        per_document: {type: integer, format: int, minimum: 1, maximum: 100000, nullable: true, description: The maximum number of hits from one document. The default is 1.}
         fields: {type: array, nullable: true, minItems: 1, maxItems: 64, items: {type: string}, description: Return these fields of the documents in `doc`.}
     Answer:
       type: object
@@ -4586,7 +4591,7 @@ components:
               passage: {type: string}
               score: {type: number, format: double, description: The sum of the scaled scores for meaning and for words. It compares only the hits of one answer.}
               similarity: {type: number, format: double, description: The cosine between the passage and the question. Absent if `semantic` is false.}
-              doc: {type: object, description: Absent without `fields`.}
+              doc: {type: object, additionalProperties: true, description: Absent without `fields`.}
               revision: {type: integer, format: int64}
         semantic: {type: boolean, description: False if the passages were ranked by words alone.}
     EmbedSetting:
@@ -4607,9 +4612,9 @@ components:
           items: {type: string}
           description: The paths that filters and rules may use. A document is set aside if they have more than 1 KiB as a JSON object.
         title_field: {type: string, maxLength: 256, nullable: true, description: 'The path of a text whose first 200 bytes precede each passage, for the model and for the words.'}
-        dimensions: {type: integer, minimum: 1, nullable: true, description: Asks a model that supports it for vectors of this dimension.}
-        passage_bytes: {type: integer, minimum: 16, maximum: 65536, default: 1000, nullable: true, description: The maximum length of a passage.}
-        max_passages: {type: integer, minimum: 1, maximum: 100000, default: 2000, nullable: true, description: A document with more passages is set aside.}
+        dimensions: {type: integer, format: int, minimum: 1, nullable: true, description: Asks a model that supports it for vectors of this dimension.}
+        passage_bytes: {type: integer, format: int, minimum: 16, maximum: 65536, nullable: true, description: 'The maximum length of a passage. The default is 1,000.'}
+        max_passages: {type: integer, format: int, minimum: 1, maximum: 100000, nullable: true, description: 'A document with more passages is set aside. The default is 2,000.'}
         passage_prefix: {type: string, nullable: true, description: Up to 1 KiB that the provider gets before each passage.}
         question_prefix: {type: string, nullable: true, description: Up to 1 KiB that the provider gets before each question.}
     EmbedProgress:
@@ -4618,9 +4623,9 @@ components:
         - type: object
           required: [passages, queued, failed]
           properties:
-            passages: {type: integer, description: The number of passages that have a vector.}
-            queued: {type: integer, description: About how many documents wait to be embedded.}
-            failed: {type: integer, description: The number of passages and whole documents that are set aside.}
+            passages: {type: integer, format: int64, x-go-type: int, description: The number of passages that have a vector.}
+            queued: {type: integer, format: int64, x-go-type: int, description: About how many documents wait to be embedded.}
+            failed: {type: integer, format: int64, x-go-type: int, description: The number of passages and whole documents that are set aside.}
             failures:
               type: array
               description: Up to ten of the documents that `failed` concerns.
@@ -4646,16 +4651,18 @@ components:
         `filter` and at least one of `set`, `unset` and `add` are required. In `filter` and `set`, `{"$now": MS}` stands for the cluster's
         current time in Unix milliseconds plus MS. In `set`, `{"$literal": VALUE}` stores VALUE without interpreting it.
       properties:
-        filter: {type: object, minProperties: 1, description: An empty object in `$and` or `$or` is refused.}
-        filters: {type: object, minProperties: 1, description: The same as filter.}
+        filter: {type: object, additionalProperties: true, minProperties: 1, nullable: true, description: An empty object in `$and` or `$or` is refused.}
+        filters: {type: object, additionalProperties: true, minProperties: 1, nullable: true, description: The same as filter.}
         sort: {type: array, items: {type: string}, nullable: true, description: 'As in a find, but without `$score`.'}
-        limit: {type: integer, minimum: 1, maximum: 1000, default: 1, nullable: true}
-        set: {type: object, nullable: true, description: 'The values to set, keyed by dotted path.'}
+        limit: {type: integer, format: int, minimum: 1, maximum: 1000, nullable: true, description: The default is 1.}
+        set: {type: object, additionalProperties: true, nullable: true, description: 'The values to set, keyed by dotted path.'}
         unset: {type: array, items: {type: string}, nullable: true, description: Dotted paths to remove.}
         add: {type: object, additionalProperties: {type: number}, nullable: true, description: 'The numbers to add, keyed by dotted path. A missing field counts as 0.'}
         upsert: {type: boolean, nullable: true, description: 'Create the document if it does not exist. The filter must be `{"$id": ID}`.'}
         expect_documents:
           type: integer
+          format: int64
+          x-go-type: int
           minimum: 0
           nullable: true
           description: Unless the update changes this many documents, the request fails with 409 `documents_mismatch` and writes nothing.
@@ -4663,14 +4670,14 @@ components:
       type: object
       minProperties: 1
       properties:
-        filter: {type: object, minProperties: 1, description: 'What to delete. It is required, and an empty object in `$and` or `$or` is refused.'}
-        filters: {type: object, minProperties: 1, description: The same as filter.}
+        filter: {type: object, additionalProperties: true, minProperties: 1, nullable: true, description: 'What to delete. It is required, and an empty object in `$and` or `$or` is refused.'}
+        filters: {type: object, additionalProperties: true, minProperties: 1, nullable: true, description: The same as filter.}
     MatchingDeleted:
       type: object
       required: [deleted]
       x-closed: true
       properties:
-        deleted: {type: integer, minimum: 0}
+        deleted: {type: integer, format: int64, x-go-type: int, minimum: 0}
         more: {type: boolean, enum: [true], description: There are more documents that match.}
     DocCollections:
       type: object
@@ -4685,7 +4692,7 @@ components:
             x-closed: true
             properties:
               collection: {$ref: '#/components/schemas/CollectionName'}
-              count: {type: integer, minimum: 1}
+              count: {type: integer, format: int64, x-go-type: int, minimum: 1}
     Documents:
       type: object
       required: [documents]
@@ -4694,13 +4701,13 @@ components:
         documents:
           type: array
           items: {$ref: '#/components/schemas/Document'}
-        count: {type: integer, minimum: 0, description: 'How many documents match, on all pages; only if it was asked for.'}
+        count: {type: integer, format: int64, x-go-type: int, minimum: 0, description: 'How many documents match, on all pages; only if it was asked for.'}
         next: {type: string, description: 'There are more documents. Pass this as `after`, with the same `sort`.'}
     CreateCollection:
       type: object
       required: [dim, metric]
       properties:
-        dim: {type: integer, minimum: 1, description: The number of values in a vector; at most MAX_VECTOR_DIM.}
+        dim: {type: integer, format: int, minimum: 1, description: The number of values in a vector; at most MAX_VECTOR_DIM.}
         metric: {$ref: '#/components/schemas/Metric'}
     CollectionCreated:
       type: object
@@ -4725,19 +4732,19 @@ components:
               collection: {$ref: '#/components/schemas/CollectionName'}
               dim: {$ref: '#/components/schemas/Dim'}
               metric: {$ref: '#/components/schemas/Metric'}
-              live_count: {type: integer, minimum: 0, description: The number of points.}
-              total_records: {type: integer, minimum: 0, description: Records in the file.}
-              upsert_count: {type: integer, minimum: 0, description: Points written since the collection was created.}
-              file_len: {type: integer, minimum: 0, description: Size of the file in bytes.}
-              applied_offset: {type: integer, minimum: 1, description: Offset of the newest event.}
-              created_at_ms: {type: integer, minimum: 0}
-              updated_at_ms: {type: integer, minimum: 0}
-              segments: {type: integer, minimum: 0, description: 'The number of graph indexes, plus one for the points that are not in any graph.'}
-              deleted_count: {type: integer, minimum: 0, description: Points replaced or deleted since the last vacuum.}
-              unindexed: {type: integer, minimum: 0, description: The number of points that are waiting to be added to a graph index on this node. It falls to 0 by itself.}
-              scanned: {type: integer, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
+              live_count: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The number of points.}
+              total_records: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Records in the file.}
+              upsert_count: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Points written since the collection was created.}
+              file_len: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Size of the file in bytes.}
+              applied_offset: {type: integer, format: int64, x-go-type: int, minimum: 1, description: Offset of the newest event.}
+              created_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0}
+              updated_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0}
+              segments: {type: integer, format: int, minimum: 0, description: 'The number of graph indexes, plus one for the points that are not in any graph.'}
+              deleted_count: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Points replaced or deleted since the last vacuum.}
+              unindexed: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The number of points that are waiting to be added to a graph index on this node. It falls to 0 by itself.}
+              scanned: {type: integer, format: int64, x-go-type: int, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
               scanned_reason: {type: string, description: A human-readable reason why these points have no graph. Absent if `scanned` is 0.}
-              memory: {type: integer, minimum: 0, description: The approximate memory in bytes that the collection uses on this node.}
+              memory: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The approximate memory in bytes that the collection uses on this node.}
     Collection:
       type: object
       required: [collection, dim, metric, count, created_at_ms, updated_at_ms, segments, deleted, unindexed, scanned, memory]
@@ -4746,15 +4753,15 @@ components:
         collection: {$ref: '#/components/schemas/CollectionName'}
         dim: {$ref: '#/components/schemas/Dim'}
         metric: {$ref: '#/components/schemas/Metric'}
-        count: {type: integer, minimum: 0, description: The number of points.}
-        created_at_ms: {type: integer, minimum: 0}
-        updated_at_ms: {type: integer, minimum: 0}
-        segments: {type: integer, minimum: 0, description: 'The number of graph indexes, plus one for the points that are not in any graph.'}
-        deleted: {type: integer, minimum: 0, description: Points replaced or deleted since the last vacuum.}
-        unindexed: {type: integer, minimum: 0, description: The number of points that are waiting to be added to a graph index on this node. It falls to 0 by itself.}
-        scanned: {type: integer, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
+        count: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The number of points.}
+        created_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        updated_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        segments: {type: integer, format: int, minimum: 0, description: 'The number of graph indexes, plus one for the points that are not in any graph.'}
+        deleted: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Points replaced or deleted since the last vacuum.}
+        unindexed: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The number of points that are waiting to be added to a graph index on this node. It falls to 0 by itself.}
+        scanned: {type: integer, format: int64, x-go-type: int, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
         scanned_reason: {type: string, description: A human-readable reason why these points have no graph. Absent if `scanned` is 0.}
-        memory: {type: integer, minimum: 0, description: The approximate memory in bytes that the collection uses on this node.}
+        memory: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The approximate memory in bytes that the collection uses on this node.}
     Vector:
       type: array
       description: As many numbers as the collection has dimensions, each within the range of a 32-bit float.
@@ -4772,7 +4779,7 @@ components:
         vector: {nullable: true, allOf: [{$ref: '#/components/schemas/Vector'}]}
         vector_b64: {$ref: '#/components/schemas/VectorB64'}
         meta: {$ref: '#/components/schemas/Meta'}
-        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Delete the point after this time.}
+        ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true, description: Delete the point after this time.}
     PointUpdate:
       type: object
       required: [id]
@@ -4780,7 +4787,11 @@ components:
         id: {type: string, minLength: 1}
         vector: {nullable: true, allOf: [{$ref: '#/components/schemas/Vector'}]}
         vector_b64: {$ref: '#/components/schemas/VectorB64'}
-        meta: {$ref: '#/components/schemas/Meta'}
+        meta:
+          description: Replaces the metadata with any `Meta`. Null erases it.
+          # Given a reference to Meta, generated clients would send null if the member is not set.
+          allOf: [{additionalProperties: true}]
+          x-go-type: Meta
         meta_patch: {nullable: true, description: 'An alternative to `meta`: a JSON merge patch (RFC 7396) for the metadata. The result may have at most MAX_JSON_BYTES.'}
     PointID:
       type: object
@@ -4812,21 +4823,18 @@ components:
       properties:
         results:
           type: array
-          items:
-            oneOf:
-              - type: object
-                required: [status, id]
-                x-closed: true
-                properties:
-                  status: {type: string, enum: [upserted, deleted]}
-                  id: {type: string}
-              - type: object
-                required: [status, id, error]
-                x-closed: true
-                properties:
-                  status: {type: string, enum: [error]}
-                  id: {type: string}
-                  error: {$ref: '#/components/schemas/ErrorPair'}
+          items: {$ref: '#/components/schemas/PointStatus'}
+    PointStatus:
+      type: object
+      required: [status, id]
+      x-closed: true
+      properties:
+        status: {type: string, enum: [upserted, deleted, error]}
+        id: {type: string}
+        error: {$ref: '#/components/schemas/ErrorPair'}
+      x-oneOf:
+        - {properties: {status: {enum: [upserted, deleted]}}, maxProperties: 2}
+        - {properties: {status: {enum: [error]}}, required: [error]}
     StoredPoint:
       type: object
       required: [id, vector, meta]
@@ -4835,16 +4843,16 @@ components:
         id: {type: string}
         vector: {$ref: '#/components/schemas/Vector'}
         meta: {$ref: '#/components/schemas/Meta'}
-        expires_at_ms: {type: integer, minimum: 1, description: Missing if the point does not expire.}
+        expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 1, description: Missing if the point does not expire.}
     PointFind:
       type: object
       properties:
-        filter: {type: object, nullable: true, description: Only points whose metadata match.}
-        filters: {type: object, nullable: true, description: The same as filter.}
-        limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
+        filter: {type: object, additionalProperties: true, nullable: true, description: Only points whose metadata match.}
+        filters: {type: object, additionalProperties: true, nullable: true, description: The same as filter.}
+        limit: {type: integer, format: int, minimum: 1, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND. The default is 20.}
         after: {type: string, nullable: true, description: 'The `next` of the previous page, or any id.'}
         count: {type: boolean, nullable: true, description: Also return how many points match.}
-        include_vector: {type: boolean, nullable: true, default: false}
+        include_vector: {type: boolean, nullable: true}
     PointPage:
       type: object
       required: [points]
@@ -4860,18 +4868,18 @@ components:
               id: {type: string}
               vector: {type: array, items: {type: number}, description: The vector as it was written. Present only with `include_vector`.}
               meta: {$ref: '#/components/schemas/Meta'}
-              expires_at_ms: {type: integer, minimum: 1, description: Missing if the point does not expire.}
+              expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 1, description: Missing if the point does not expire.}
         next: {type: string, description: Missing on the last page.}
-        count: {type: integer, minimum: 0, description: The number of matches on all pages; only with `count`.}
+        count: {type: integer, format: int64, x-go-type: int, minimum: 0, description: The number of matches on all pages; only with `count`.}
     Search:
       type: object
       required: [k]
       properties:
         vector: {nullable: true, allOf: [{$ref: '#/components/schemas/Vector'}]}
         vector_b64: {$ref: '#/components/schemas/VectorB64'}
-        k: {type: integer, minimum: 1, description: The number of hits; at most MAX_K.}
-        filters: {type: object, nullable: true, description: Only points whose metadata match. At most MAX_JSON_BYTES when compact.}
-        filter: {type: object, nullable: true, description: "The same as filters, except that `{}` also selects points without metadata."}
+        k: {type: integer, format: int, minimum: 1, description: The number of hits; at most MAX_K.}
+        filters: {type: object, additionalProperties: true, nullable: true, description: Only points whose metadata match. At most MAX_JSON_BYTES when compact.}
+        filter: {type: object, additionalProperties: true, nullable: true, description: "The same as filters, except that `{}` also selects points without metadata."}
         text:
           type: string
           nullable: true
@@ -4880,7 +4888,7 @@ components:
             first. The score is then the sum of 1 / (60 + rank) over the rankings. A text without a word has no effect.
         language: {$ref: '#/components/schemas/Language'}
         in: {$ref: '#/components/schemas/FieldWeights'}
-        prefix: {type: boolean, nullable: true, default: false, description: Treat the last word of the text as a prefix. It may also have one typo if it has five or more letters and no known word begins with it.}
+        prefix: {type: boolean, nullable: true, description: Treat the last word of the text as a prefix. It may also have one typo if it has five or more letters and no known word begins with it.}
         match: {$ref: '#/components/schemas/WordsToMatch'}
         syntax: {$ref: '#/components/schemas/TextSyntax'}
         text_weight:
@@ -4888,25 +4896,24 @@ components:
           format: double
           minimum: 0
           maximum: 1
-          default: 0.5
           nullable: true
           description: |
-            The share w of the text ranking. The score is 2w / (60 + text rank) + 2(1 - w) / (60 + vector rank). With 1, points that do not
-            match the text score 0 and come last, nearest first. It has no effect without `text`.
+            The share w of the text ranking, 0.5 by default. The score is 2w / (60 + text rank) + 2(1 - w) / (60 + vector rank). With 1,
+            points that do not match the text score 0 and come last, nearest first. It has no effect without `text`.
         min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this applies only to the ranking by vector.'}
-        include_meta: {type: boolean, nullable: true, default: false}
-        include_vector: {type: boolean, nullable: true, default: false}
-        exact: {type: boolean, nullable: true, default: false, description: Compare with every point.}
-        ef: {type: integer, minimum: 1, maximum: 65536, nullable: true, description: The number of candidates to examine. More candidates find more of the nearest points and take longer.}
+        include_meta: {type: boolean, nullable: true}
+        include_vector: {type: boolean, nullable: true}
+        exact: {type: boolean, nullable: true, description: Compare with every point.}
+        ef: {type: integer, format: int, minimum: 1, maximum: 65536, nullable: true, description: The number of candidates to examine. More candidates find more of the nearest points and take longer.}
         group_by: {type: string, minLength: 1, nullable: true, description: Dotted path into the metadata. Points with the same value are a group. All points that lack the field are one group.}
-        group_limit: {type: integer, minimum: 1, nullable: true, default: 1, description: The maximum number of hits in a group.}
+        group_limit: {type: integer, format: int, minimum: 1, nullable: true, description: The maximum number of hits in a group. The default is 1.}
         options:
           type: object
           nullable: true
           description: An alternative place for these fields, which RustKissVDB clients use.
           properties:
-            filters: {type: object, nullable: true}
-            filter: {type: object, nullable: true}
+            filters: {type: object, additionalProperties: true, nullable: true}
+            filter: {type: object, additionalProperties: true, nullable: true}
             include_meta: {type: boolean, nullable: true}
             include_vector: {type: boolean, nullable: true}
     Hits:
@@ -4952,7 +4959,7 @@ components:
       x-closed: true
       properties:
         ok: {type: boolean, enum: [true]}
-        reclaimed_bytes: {type: integer, minimum: 0}
+        reclaimed_bytes: {type: integer, format: int64, x-go-type: int, minimum: 0}
     Done:
       type: object
       required: [ok]
@@ -4977,57 +4984,66 @@ components:
           minItems: 1
           maxItems: 256
           items:
+            title: Operation
             oneOf:
-              - type: object
+              - title: StatePutOperation
+                type: object
                 required: [op, key, value]
                 properties:
                   op: {type: string, enum: [state.put]}
                   key: {type: string, minLength: 1}
                   value: {nullable: true}
                   keep_ttl: {type: boolean, nullable: true}
-                  ttl_ms: {type: integer, minimum: 0, nullable: true}
-                  if_revision: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+                  if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: StateDeleteOperation
+                type: object
                 required: [op, key]
                 properties:
                   op: {type: string, enum: [state.delete]}
                   key: {type: string, minLength: 1}
-                  if_revision: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: StateCheckOperation
+                type: object
                 required: [op, key, if_revision]
                 properties:
                   op: {type: string, enum: [state.check]}
                   key: {type: string, minLength: 1}
-                  if_revision: {type: integer, minimum: 0}
-              - allOf:
+                  if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0}
+              - title: StateAddOperation
+                allOf:
                   - $ref: '#/components/schemas/Add'
                   - type: object
                     required: [op, key]
                     properties:
                       op: {type: string, enum: [state.add]}
                       key: {type: string, minLength: 1}
-              - allOf:
+              - title: StateTouchOperation
+                allOf:
                   - $ref: '#/components/schemas/Touch'
                   - type: object
                     required: [op, key]
                     properties:
                       op: {type: string, enum: [state.touch]}
                       key: {type: string, minLength: 1}
-              - allOf:
+              - title: DocUpdateOperation
+                allOf:
                   - $ref: '#/components/schemas/DocUpdate'
                   - type: object
                     required: [op, collection]
                     properties:
                       op: {type: string, enum: [doc.update]}
                       collection: {$ref: '#/components/schemas/CollectionName'}
-              - type: object
+              - title: DocInsertOperation
+                type: object
                 required: [op, collection, doc]
                 properties:
                   op: {type: string, enum: [doc.insert]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   doc: {nullable: true}
-                  ttl_ms: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: DocPutOperation
+                type: object
                 required: [op, collection, id, doc]
                 properties:
                   op: {type: string, enum: [doc.put]}
@@ -5035,42 +5051,47 @@ components:
                   id: {type: string, minLength: 1}
                   doc: {nullable: true}
                   keep_ttl: {type: boolean, nullable: true}
-                  ttl_ms: {type: integer, minimum: 0, nullable: true}
-                  if_revision: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+                  if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: DocPatchOperation
+                type: object
                 required: [op, collection, id, patch]
                 properties:
                   op: {type: string, enum: [doc.patch]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   id: {type: string, minLength: 1}
                   patch: {nullable: true, description: A merge patch. A JSON Patch is refused.}
-                  doc: {nullable: true, description: The same as patch.}
-                  if_revision: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  doc: {allOf: [{additionalProperties: true}], x-go-type: any, x-go-type-skip-optional-pointer: true, description: The same as patch.}
+                  if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: DocDeleteMatchingOperation
+                type: object
                 required: [op, collection, filter]
                 properties:
                   op: {type: string, enum: [doc.delete_matching]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
-                  filter: {type: object, minProperties: 1}
-              - type: object
+                  filter: {type: object, additionalProperties: true, minProperties: 1}
+              - title: DocDeleteOperation
+                type: object
                 required: [op, collection, id]
                 properties:
                   op: {type: string, enum: [doc.delete]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   id: {type: string, minLength: 1}
-                  if_revision: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  if_revision: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: VectorUpsertOperation
+                type: object
                 required: [op, collection, id]
                 description: Requires `vector` or `vector_b64`.
                 properties:
                   op: {type: string, enum: [vector.upsert]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   id: {type: string, minLength: 1}
-                  vector: {$ref: '#/components/schemas/Vector'}
+                  vector: {nullable: true, allOf: [{$ref: '#/components/schemas/Vector'}]}
                   vector_b64: {$ref: '#/components/schemas/VectorB64'}
                   meta: {$ref: '#/components/schemas/Meta'}
-                  ttl_ms: {type: integer, minimum: 0, nullable: true}
-              - type: object
+                  ttl_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+              - title: VectorUpsertBatchOperation
+                type: object
                 required: [op, collection, items]
                 properties:
                   op: {type: string, enum: [vector.upsert_batch]}
@@ -5080,26 +5101,30 @@ components:
                     maxItems: 10000
                     description: An invalid item fails the whole transaction. All batches of a transaction together may have at most 10,000 items.
                     items: {$ref: '#/components/schemas/Point'}
-              - allOf:
+              - title: VectorUpdateOperation
+                allOf:
                   - $ref: '#/components/schemas/PointUpdate'
                   - type: object
                     required: [op, collection]
                     properties:
                       op: {type: string, enum: [vector.update]}
                       collection: {$ref: '#/components/schemas/CollectionName'}
-              - type: object
+              - title: VectorDeleteOperation
+                type: object
                 required: [op, collection, id]
                 properties:
                   op: {type: string, enum: [vector.delete]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   id: {type: string, minLength: 1}
-              - type: object
+              - title: VectorDeleteMatchingOperation
+                type: object
                 required: [op, collection, filters]
                 properties:
                   op: {type: string, enum: [vector.delete_matching]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
-                  filters: {type: object, minProperties: 1}
-              - allOf:
+                  filters: {type: object, additionalProperties: true, minProperties: 1}
+              - title: SQLExecOperation
+                allOf:
                   - $ref: '#/components/schemas/SQLWrite'
                   - $ref: '#/components/schemas/SQLShape'
                   - type: object
@@ -5115,17 +5140,39 @@ components:
           type: array
           minItems: 1
           maxItems: 256
-          items:
-            oneOf:
-              - $ref: '#/components/schemas/PutResult'
-              - $ref: '#/components/schemas/Item'
-              - $ref: '#/components/schemas/Document'
-              - $ref: '#/components/schemas/Documents'
-              - $ref: '#/components/schemas/Deleted'
-              - $ref: '#/components/schemas/MatchingDeleted'
-              - $ref: '#/components/schemas/PointBatchResult'
-              - $ref: '#/components/schemas/Done'
-              - $ref: '#/components/schemas/SQLExecuted'
+          items: {$ref: '#/components/schemas/OperationResult'}
+    OperationResult:
+      type: object
+      description: The members that the operation's own route returns.
+      properties:
+        key: {type: string}
+        value: {nullable: true}
+        id: {type: string}
+        doc: {nullable: true}
+        revision: {type: integer, format: int64, x-go-type: int, minimum: 1}
+        expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true}
+        documents: {type: array, items: {$ref: '#/components/schemas/Document'}}
+        count: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        next: {type: string}
+        deleted: {description: 'Whether the item has existed, or the number of items that a filter has deleted.'}
+        more: {type: boolean}
+        results: {type: array, items: {$ref: '#/components/schemas/PointStatus'}}
+        ok: {type: boolean}
+        rows_affected: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        last_insert_id: {$ref: '#/components/schemas/SQLRowID'}
+        rows: {$ref: '#/components/schemas/SQLFound'}
+        columns: {$ref: '#/components/schemas/SQLColumns'}
+        types: {$ref: '#/components/schemas/SQLTypes'}
+      x-oneOf:
+        - $ref: '#/components/schemas/PutResult'
+        - $ref: '#/components/schemas/Item'
+        - $ref: '#/components/schemas/Document'
+        - $ref: '#/components/schemas/Documents'
+        - $ref: '#/components/schemas/Deleted'
+        - $ref: '#/components/schemas/MatchingDeleted'
+        - $ref: '#/components/schemas/PointBatchResult'
+        - $ref: '#/components/schemas/Done'
+        - $ref: '#/components/schemas/SQLExecuted'
     ErrorPair:
       type: object
       required: [error, message]
@@ -5156,16 +5203,16 @@ components:
               role: {type: string, description: '`leader`, `follower`, `candidate`, `non-voter`, `halted` or `unknown`.'}
               reachable: {type: boolean}
               applied_offset: {$ref: '#/components/schemas/Uint64'}
-              lag: {type: integer, minimum: 0, description: Offsets behind the leader.}
+              lag: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Offsets behind the leader.}
               version: {type: string}
-              priority: {type: integer, description: Its CLUSTER_PRIORITY.}
-              stale_ms: {type: integer, minimum: 0, description: Its `Kiss-Stale`; missing unless it is stale.}
-              disk_free: {type: integer, minimum: 0, description: Bytes left on the disk of its data folder.}
-              memory: {type: integer, minimum: 0, description: "Bytes of memory in use, without garbage and cached indexes."}
-              memory_limit: {type: integer, minimum: 0, description: Bytes of memory that it may use; missing if no limit is known.}
+              priority: {type: integer, format: int, description: Its CLUSTER_PRIORITY.}
+              stale_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Its `Kiss-Stale`; missing unless it is stale.}
+              disk_free: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Bytes left on the disk of its data folder.}
+              memory: {type: integer, format: int64, x-go-type: int, minimum: 0, description: "Bytes of memory in use, without garbage and cached indexes."}
+              memory_limit: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Bytes of memory that it may use; missing if no limit is known.}
               memory_parts:
                 type: object
-                additionalProperties: {type: integer, minimum: 0}
+                additionalProperties: {type: integer, format: int64, x-go-type: int, minimum: 0}
                 description: Memory use in bytes by component, such as `keys` or `tombstones`. Later versions may add names. Missing if the member runs version 0.3.
               checksum: {$ref: '#/components/schemas/Checksum'}
               urls:
@@ -5201,7 +5248,7 @@ components:
             properties:
               time: {type: string, format: date-time}
               offset: {$ref: '#/components/schemas/Uint64'}
-              bytes: {type: integer, minimum: 0}
+              bytes: {type: integer, format: int64, x-go-type: int, minimum: 0}
               cluster: {type: string}
               log_until: {type: string, format: date-time, description: The saved log allows a restore to any moment between this backup and this time.}
     Checksum:
@@ -5209,7 +5256,7 @@ components:
       required: [index, offset, hash]
       x-closed: true
       properties:
-        index: {type: integer, minimum: 0, description: Position in the log.}
+        index: {type: integer, format: int64, x-go-type: int, minimum: 0, description: Position in the log.}
         offset: {$ref: '#/components/schemas/Uint64'}
         hash: {type: string}
     Record:
@@ -5217,105 +5264,97 @@ components:
       required: [offset, ts_ms, type, data]
       x-closed: true
       properties:
-        offset: {type: integer, minimum: 1}
+        offset: {type: integer, format: int64, x-go-type: int, minimum: 1}
         tx:
           type: array
           description: First and last offset of the transaction that includes this event.
           minItems: 2
           maxItems: 2
-          items: {type: integer, minimum: 1}
-        ts_ms: {type: integer, minimum: 0}
+          items: {type: integer, format: int64, x-go-type: int, minimum: 1}
+        ts_ms: {type: integer, format: int64, x-go-type: int, minimum: 0}
         type:
           type: string
           enum: [state_updated, state_deleted, state_touched, vector_collection_created, vector_collection_deleted, vector_added, vector_upserted, vector_updated, vector_deleted, sql_executed]
-        data:
-          oneOf:
-            - type: object
-              required: [expires_at_ms, key, revision, value]
-              x-closed: true
-              properties:
-                collection: {type: string, description: Present only if the key belongs to a document.}
-                expires_at_ms: {type: integer, minimum: 0, nullable: true}
-                id: {type: string, description: Present only if the key belongs to a document.}
-                key: {type: string}
-                revision: {type: integer, minimum: 1}
-                value: {nullable: true}
-                position: {type: integer, minimum: 0, description: 'In a view with `limit`, the index of the document once the whole group of changes has been applied.'}
-            - type: object
-              required: [expires_at_ms, key]
-              x-closed: true
-              properties:
-                collection: {type: string}
-                expires_at_ms: {type: integer, minimum: 1}
-                id: {type: string}
-                key: {type: string}
-            - type: object
-              required: [key, reason]
-              x-closed: true
-              properties:
-                collection: {type: string}
-                id: {type: string}
-                key: {type: string}
-                reason: {type: string, enum: [explicit, ttl, unmatched]}
-            - type: object
-              required: [collection, dim, metric]
-              x-closed: true
-              properties:
-                collection: {$ref: '#/components/schemas/CollectionName'}
-                dim: {$ref: '#/components/schemas/Dim'}
-                metric: {$ref: '#/components/schemas/Metric'}
-            - type: object
-              required: [collection, id, meta, vector]
-              x-closed: true
-              properties:
-                collection: {$ref: '#/components/schemas/CollectionName'}
-                expires_at_ms: {type: integer, minimum: 1, description: Missing if the vector does not expire.}
-                id: {type: string}
-                meta: {$ref: '#/components/schemas/Meta'}
-                vector: {$ref: '#/components/schemas/Vector'}
-            - type: object
-              required: [collection]
-              x-closed: true
-              properties:
-                collection: {$ref: '#/components/schemas/CollectionName'}
-                id: {type: string, description: The deleted point. Missing if a collection was deleted.}
-                reason: {type: string, enum: [ttl, unmatched], description: '`ttl`: the point has expired. `unmatched`: it still exists but no longer matches the filter.'}
-            - type: object
-              required: [rows_affected, statements]
-              x-closed: true
-              properties:
-                changes:
-                  type: array
-                  description: |
-                    The changed rows in order: at most 1,000, with at most 128 KiB of keys. Events written by earlier versions have neither
-                    this field nor `tables`.
-                  items:
-                    type: object
-                    required: [op, rowid, table]
-                    x-closed: true
-                    properties:
-                      key:
-                        type: object
-                        description: |
-                          The columns of the primary key, or `rowid` if the table has no primary key. Except for a delete, these are the
-                          values after the change. Missing in events written by earlier versions.
-                        additionalProperties: {$ref: '#/components/schemas/SQLParam'}
-                      old_key:
-                        type: object
-                        description: The key before an update that has changed it.
-                        additionalProperties: {$ref: '#/components/schemas/SQLParam'}
-                      op: {enum: [insert, update, delete], type: string}
-                      rowid: {type: integer, format: int64, nullable: true, description: null for a table WITHOUT ROWID.}
-                      table: {type: string}
-                more: {type: boolean, enum: [true], description: There were more changes.}
-                rows_affected: {type: integer, minimum: 0}
-                statements: {type: integer, minimum: 0}
-                tables:
-                  type: array
-                  description: |
-                    All changed tables, except shadow tables and temporary tables. A renamed table is listed under both names. Altered,
-                    dropped and virtual tables have no rows in `changes`.
-                  items: {type: string}
+        data: {$ref: '#/components/schemas/RecordData'}
+    RecordData:
+      type: object
+      description: The members depend on the `type` of the event.
+      x-closed: true
+      properties:
+        key: {type: string}
+        collection: {type: string, description: 'The collection of vectors, or of the document to which `key` belongs.'}
+        id: {type: string, description: The id of the point or document. Missing if a whole collection is concerned.}
+        value: {nullable: true}
+        revision: {type: integer, format: int64, x-go-type: int, minimum: 1}
+        expires_at_ms: {type: integer, format: int64, x-go-type: int, minimum: 0, nullable: true, description: Null or missing if the item does not expire.}
+        position: {type: integer, format: int, minimum: 0, description: 'In a view with `limit`, the index of the document once the whole group of changes has been applied.'}
+        reason: {type: string, enum: [explicit, ttl, unmatched], description: '`ttl`: the item has expired. `unmatched`: it still exists but no longer matches the filter.'}
+        dim: {$ref: '#/components/schemas/Dim'}
+        metric: {$ref: '#/components/schemas/Metric'}
+        meta: {$ref: '#/components/schemas/Meta'}
+        vector: {$ref: '#/components/schemas/Vector'}
+        changes:
+          type: array
+          description: |
+            The changed rows in order: at most 1,000, with at most 128 KiB of keys. Events written by earlier versions have neither
+            this field nor `tables`.
+          items: {$ref: '#/components/schemas/RowChange'}
+        more: {type: boolean, enum: [true], description: There were more changes.}
+        rows_affected: {type: integer, format: int64, x-go-type: int, minimum: 0}
+        statements: {type: integer, format: int, minimum: 0}
+        tables:
+          type: array
+          description: |
+            All changed tables, except shadow tables and temporary tables. A renamed table is listed under both names. Altered,
+            dropped and virtual tables have no rows in `changes`.
+          items: {type: string}
+      x-oneOf:
+        - title: state_updated
+          required: [expires_at_ms, key, revision, value]
+          x-closed: true
+          properties: {collection: {}, expires_at_ms: {nullable: true}, id: {}, key: {}, revision: {}, value: {nullable: true}, position: {}}
+        - title: state_touched
+          required: [expires_at_ms, key]
+          x-closed: true
+          properties: {collection: {}, expires_at_ms: {minimum: 1}, id: {}, key: {}}
+        - title: state_deleted
+          required: [key, reason]
+          x-closed: true
+          properties: {collection: {}, id: {}, key: {}, reason: {}}
+        - title: vector_collection_created
+          required: [collection, dim, metric]
+          x-closed: true
+          properties: {collection: {$ref: '#/components/schemas/CollectionName'}, dim: {}, metric: {}}
+        - title: vector_added, vector_upserted and vector_updated
+          required: [collection, id, meta, vector]
+          x-closed: true
+          properties: {collection: {$ref: '#/components/schemas/CollectionName'}, expires_at_ms: {minimum: 1}, id: {}, meta: {nullable: true}, vector: {}}
+        - title: vector_deleted and vector_collection_deleted
+          required: [collection]
+          x-closed: true
+          properties: {collection: {$ref: '#/components/schemas/CollectionName'}, id: {}, reason: {enum: [ttl, unmatched]}}
+        - title: sql_executed
+          required: [rows_affected, statements]
+          x-closed: true
+          properties: {changes: {}, more: {}, rows_affected: {}, statements: {}, tables: {}}
+    RowChange:
+      type: object
+      required: [op, rowid, table]
+      x-closed: true
+      properties:
+        key:
+          type: object
+          description: |
+            The columns of the primary key, or `rowid` if the table has no primary key. Except for a delete, these are the
+            values after the change. Missing in events written by earlier versions.
+          additionalProperties: {$ref: '#/components/schemas/SQLParam'}
+        old_key:
+          type: object
+          description: The key before an update that has changed it.
+          additionalProperties: {$ref: '#/components/schemas/SQLParam'}
+        op: {enum: [insert, update, delete], type: string}
+        rowid: {type: integer, format: int64, nullable: true, description: null for a table WITHOUT ROWID.}
+        table: {type: string}
     Gap:
       type: object
       required: [from_offset, to_offset, dropped, reason]

@@ -194,9 +194,17 @@ func listCommands(t *testing.T, v release.Tree) (facts []string) {
 
 // listRoutes lists the routes of openapi.yaml, with their parameters and the JSON fields of their bodies.
 func listRoutes(t *testing.T, v release.Tree) (facts []string) {
-	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(v.Source, "api/openapi.yaml"))
+	text, err := os.ReadFile(filepath.Join(v.Source, "api/openapi.yaml"))
 	if err != nil {
 		t.Fatal(err)
+	}
+	spec, err := openapi3.NewLoader().LoadFromData(bytes.ReplaceAll(text, []byte("x-oneOf:"), []byte("oneOf:")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Only prose describes this type, because generated clients would ask for it.
+	if strings.Contains(spec.Paths.Value("/v1/sql/query").Post.Description, "application/x-ndjson") {
+		facts = append(facts, "POST /v1/sql/query 200 application/x-ndjson ")
 	}
 	for path, item := range spec.Paths.Map() {
 		for method, op := range item.Operations() {
