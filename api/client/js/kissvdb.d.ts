@@ -230,6 +230,12 @@ export class Transaction {
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
     }>;
+    /** Like `query`, but takes any body of `POST /v1/sql/query`, and leaves the result in the form that the node sends.
+     *  @type {(body: object, call?: Pick<Call, 'accept' | 'parse'>) => Promise<any>} */
+    queryCall(body: object, call?: Pick<Call, "parse" | "accept"> | undefined): Promise<any>;
+    /** Like `queryCall`, for `POST /v1/sql/exec`.
+     *  @type {(body: object, call?: Pick<Call, 'parse'>) => Promise<any>} */
+    execCall(body: object, call?: Pick<Call, "parse"> | undefined): Promise<any>;
     /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
      *  Savepoints may nest, but must not run concurrently.
      *  @type {<T>(work: (tx: Transaction) => T | Promise<T>) => Promise<T>} */

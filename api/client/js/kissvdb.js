@@ -3057,18 +3057,18 @@ class SQL {
    */
   constructor(db, transaction) {
     this.db = db;
-    this.members = { ...EXACT, transaction };
+    this.transaction = transaction;
     this.journal = transaction === undefined ? undefined : new Journal();
   }
 
-  /** @param {object} statements */
-  async #write(statements) {
-    const members = { ...statements, ...this.members };
-    if (!this.journal) return this.db.call('POST', '/v1/sql/exec', { body: members });
+  /** @type {(statements: object, call?: Call) => Promise<any>} */
+  async write(statements, call = {}) {
+    const members = { ...EXACT, ...statements, transaction: this.transaction };
+    if (!this.journal) return this.db.call('POST', '/v1/sql/exec', { ...call, body: members });
     const body = new Literal(stringify(members)); // Encode the body now, because the caller may change it afterwards.
     const step = this.journal.next(this.db, true);
     try {
-      return await this.db.call('POST', '/v1/sql/exec', { body, step });
+      return await this.db.call('POST', '/v1/sql/exec', { ...call, body, step });
     } finally {
       this.journal.note(step, body);
       // If `Transaction.id` was read during the request, that id does not cover this statement. The statement must then
@@ -3080,17 +3080,22 @@ class SQL {
     }
   }
 
-  /** @type {(sql: string, params: Params) => Promise<any[]>} */
-  async query(sql, params) {
-    const body = { sql, params, ...this.members }, step = this.journal?.next(this.db);
-    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true, step })).rows;
+  /** @type {(query: object, call?: Call) => Promise<any>} */
+  read(query, call = {}) { return this.db.call('POST', '/v1/sql/query', { ...call, ...this.#callOf(query) }); }
+
+  /** @type {(query: object) => Call} */
+  #callOf(query) {
+    const body = { ...EXACT, ...query, transaction: this.transaction };
+    return { body, reads: true, step: this.journal?.next(this.db) };
   }
+
+  /** @type {(sql: string, params: Params) => Promise<any[]>} */
+  async query(sql, params) { return decodeRows(await this.read({ sql, params })).rows; }
 
   /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params) {
-    const body = { sql, params, ...this.members }, step = this.journal?.next(this.db);
     /** @type {ReturnType<typeof rowDecoder> | undefined} */ let decode;
-    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true, step })) {
+    for await (const row of this.db.lines('POST', '/v1/sql/query', this.#callOf({ sql, params }))) {
       if (row.error) throw new KissVDBError(row);
       if (decode) yield decode(row);
       else decode = rowDecoder(row.columns);
@@ -3100,19 +3105,19 @@ class SQL {
   /** @type {(sql: string, params: Params, options: Expectation) => Promise<Result>} */
   async exec(sql, params, options) {
     const expect_rows = checkOptions(options, ['expect_rows'])?.expect_rows;
-    return decodeRows(await this.#write({ sql, params, expect_rows }));
+    return decodeRows(await this.write({ sql, params, expect_rows }));
   }
 
   /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
   async execAll(statements) {
     statements.forEach(statement => checkOptions(statement, OPTIONS.statement));
-    const { results } = await this.#write({ statements, ...(expectsRows(statements) && { expect_rows: null }) });
+    const { results } = await this.write({ statements, ...(expectsRows(statements) && { expect_rows: null }) });
     return results.map(decodeRows);
   }
 
   /** @type {(sql: string, params: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params) {
-    const result = await this.#write({ sql, params, script: true });
+    const result = await this.write({ sql, params, script: true });
     return { ...result, results: result.results.map(decodeRows) };
   }
 }
@@ -3193,6 +3198,14 @@ export class Transaction {
 
   /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   script(sql, params = {}) { return this.#write(() => this.#sql.script(sql, params)); }
+
+  /** Like `query`, but takes any body of `POST /v1/sql/query`, and leaves the result in the form that the node sends.
+   *  @type {(body: object, call?: Pick<Call, 'accept' | 'parse'>) => Promise<any>} */
+  queryCall(body, call = {}) { return this.#inTurn(() => this.#sql.read(body, call)); }
+
+  /** Like `queryCall`, for `POST /v1/sql/exec`.
+   *  @type {(body: object, call?: Pick<Call, 'parse'>) => Promise<any>} */
+  execCall(body, call = {}) { return this.#write(() => this.#sql.write(body, call)); }
 
   /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
    *  Savepoints may nest, but must not run concurrently.
