@@ -1,0 +1,130 @@
+// As much of SQLite's grammar as tells where a statement ends and what kind it is.
+
+/**
+ * @typedef {object} Syntax
+ * @property {'read' | 'write' | 'pragma' | 'control' | 'nothing'} kind `control` begins or ends a transaction or a
+ *   savepoint
+ * @property {string[]} words the first tokens in upper case, or all tokens of a `pragma` or a `control`
+ * @property {boolean} readsCounters whether running the statement calls last_insert_rowid(), changes() or total_changes()
+ */
+
+/** Matches space, a comment, a quoted token, a word or any other character. A doubled quote begins another token. */
+const TOKEN = /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
+
+const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
+const CONTROL_VERBS = ['BEGIN', 'COMMIT', 'END', 'ROLLBACK', 'SAVEPOINT', 'RELEASE'];
+const COUNTERS = ['LAST_INSERT_ROWID', 'CHANGES', 'TOTAL_CHANGES'];
+const MENTIONS_COUNTER = new RegExp(COUNTERS.join('|'), 'i');
+
+/** Splits a text into tokens, without space and comments. */
+class Lexer {
+  /** The position after the latest token. */
+  at = 0;
+
+  /** @param {string} text */
+  constructor(text) { this.text = text; }
+
+  /** Returns the next token in upper case, or an empty string at the end. */
+  next() {
+    TOKEN.lastIndex = this.at;
+    for (let match; (match = TOKEN.exec(this.text));) {
+      this.at = TOKEN.lastIndex;
+      if (!match[1]) return match[0].toUpperCase();
+    }
+    return '';
+  }
+
+  /** Returns the remaining tokens. */
+  rest() {
+    const tokens = [];
+    for (let token; (token = this.next());) tokens.push(token);
+    return tokens;
+  }
+}
+
+/** Returns the kind of a statement. A node compiles it in any case, and refuses a query that writes.
+ *  @type {(sql: string) => Syntax} */
+export function classify(sql) {
+  const lexer = new Lexer(sql);
+  let verb = lexer.next();
+  while (verb === ';') verb = lexer.next();
+  if (verb === 'PRAGMA' || verb === 'VACUUM' || CONTROL_VERBS.includes(verb)) {
+    const words = [verb, ...lexer.rest()];
+    while (words.at(-1) === ';') words.pop();
+    // A node explains why it refuses several statements, or VACUUM INTO.
+    if (words.includes(';') || words.includes('INTO')) return { kind: 'write', words, readsCounters: false };
+    const kind = verb === 'PRAGMA' ? 'pragma' : verb === 'VACUUM' ? 'nothing' : 'control';
+    return { kind, words, readsCounters: false };
+  }
+  if (!verb) return { kind: 'nothing', words: [], readsCounters: false };
+  if (verb === 'WITH') verb = verbAfterTables(lexer);
+  const evaluates = !['CREATE', 'ALTER', 'EXPLAIN'].includes(verb);
+  const kind = QUERY_VERBS.includes(verb) ? 'read' : 'write';
+  return { kind, words: [verb, lexer.next()], readsCounters: evaluates && callsCounter(sql) };
+}
+
+/** Skips the common table expressions after WITH, and returns the first token of the statement that uses them.
+ *  @param {Lexer} lexer */
+function verbAfterTables(lexer) {
+  for (let depth = 0, previous = '', token; (token = lexer.next()); previous = token) {
+    if (depth === 0 && previous === ')' && token !== ',' && token !== 'AS') return token;
+    if (token === '(') depth++;
+    if (token === ')') depth--;
+  }
+  return 'SELECT'; // The node reports the syntax error.
+}
+
+/** @param {string} sql */
+function callsCounter(sql) {
+  if (!MENTIONS_COUNTER.test(sql)) return false;
+  const tokens = new Lexer(sql).rest();
+  return tokens.some((token, i) => COUNTERS.includes(unquote(token)) && tokens[i + 1] === '(' && tokens[i + 2] === ')');
+}
+
+/** @param {string} token */
+export const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1) : token);
+
+/** Splits a script into its statements. A trigger contains semicolons, and ends with `; END`.
+ *  @type {(script: string) => string[]} */
+export function split(script) {
+  const lexer = new Lexer(script), statements = [];
+  /** @type {string[]} */ let tokens = [];
+  let start = 0;
+  for (let token; (token = lexer.next());) {
+    if (token !== ';' || (createsTrigger(tokens) && (tokens.at(-2) !== ';' || tokens.at(-1) !== 'END'))) {
+      tokens.push(token);
+      continue;
+    }
+    if (tokens.length > 0) statements.push(script.slice(start, lexer.at - 1));
+    tokens = [];
+    start = lexer.at;
+  }
+  if (tokens.length > 0) statements.push(script.slice(start));
+  return statements;
+}
+
+/** @param {string[]} tokens */
+function createsTrigger([first, second, third]) {
+  return first === 'CREATE' && (second === 'TEMP' || second === 'TEMPORARY' ? third : second) === 'TRIGGER';
+}
+
+/**
+ * @typedef {object} Control
+ * @property {string} verb BEGIN, COMMIT, ROLLBACK, SAVEPOINT, RELEASE or ROLLBACK TO
+ * @property {string} name the name of the savepoint
+ * @property {boolean} readOnly whether BEGIN has libSQL's keyword READONLY
+ */
+
+/** The words that may follow the verb of a statement that begins or ends a transaction. */
+const TRANSACTION_WORDS = ['DEFERRED', 'IMMEDIATE', 'EXCLUSIVE', 'READONLY', 'TRANSACTION'];
+
+/** Parses the words of a `control`. It returns undefined for a syntax error.
+ *  @type {(words: string[]) => Control | undefined} */
+export function parseControl([first, ...rest]) {
+  const name = unquote(rest.at(-1) ?? ''), readOnly = rest.includes('READONLY');
+  if (first === 'SAVEPOINT' || first === 'RELEASE') return { verb: first, name, readOnly };
+  if (first === 'ROLLBACK' && rest.includes('TO')) return { verb: 'ROLLBACK TO', name, readOnly };
+  const unnamed = rest.at(-2) === 'TRANSACTION' ? rest.slice(0, -1) : rest; // SQLite ignores the name of a transaction.
+  if (!unnamed.every(word => TRANSACTION_WORDS.includes(word))) return undefined;
+  return { verb: first === 'END' ? 'COMMIT' : first, name, readOnly };
+}
