@@ -65,7 +65,7 @@ export class LibsqlClient {
     /** Runs statements in one transaction. A batch that only reads takes the write lock only in the mode `write`.
      *  @type {(statements: (InStatement | [string, InArgs?])[], mode?: TransactionMode) => Promise<ResultSet[]>} */
     batch(statements: (InStatement | [string, (InArgs | undefined)?])[], mode?: TransactionMode | undefined): Promise<ResultSet[]>;
-    /** Like `batch`, but with foreign keys off, so that dropping a table keeps its child rows. The commit checks all rows.
+    /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit checks all rows.
      *  @type {(statements: (InStatement | [string, InArgs?])[]) => Promise<ResultSet[]>} */
     migrate(statements: (InStatement | [string, (InArgs | undefined)?])[]): Promise<ResultSet[]>;
     /** Begins a transaction. The caller must commit it, roll it back or close it.
@@ -115,18 +115,18 @@ export class LibsqlTransaction {
 export type TransactionMode = 'write' | 'read' | 'deferred';
 export type Syntax = {
     /**
-     * `control` begins or ends a transaction or a
-     * savepoint
+     * `control` begins or ends a
+     * transaction or a savepoint; `several` is a pragma or a control that is followed by another statement
      */
-    kind: 'read' | 'write' | 'pragma' | 'control' | 'nothing';
+    kind: 'read' | 'write' | 'pragma' | 'control' | 'nothing' | 'several';
     /**
      * the first tokens in upper case, or all tokens of a `pragma` or a `control`
      */
     words: string[];
     /**
-     * whether running the statement calls last_insert_rowid(), changes() or total_changes()
+     * those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that running the statement calls
      */
-    readsCounters: boolean;
+    counters: string[];
 };
 export type Control = {
     /**
@@ -183,7 +183,7 @@ export type InStatement = string | {
     args?: InArgs;
 };
 /**
- * `size` estimates the body's bytes
+ * `size` is roughly in bytes
  */
 export type Prepared = Syntax & {
     body: {
@@ -203,7 +203,10 @@ export type OpenTransaction = {
      * whether the transaction began with foreign keys off, which then lasts until its end
      */
     keysFixed: boolean;
-    wrote: boolean;
+    /**
+     * the verbs of its writes
+     */
+    verbs: string[];
     /**
      * the open savepoints, but only if the first of them began the transaction
      */

@@ -87,27 +87,30 @@ function translate(error) {
 function translateInBatch(error, index) {
   const failure = translate(error);
   if (!(failure instanceof LibsqlError)) return failure;
-  return new LibsqlBatchError(failure.message, index, failure.code, failure.extendedCode, failure.rawCode, failure.cause);
+  const { message, code, extendedCode, rawCode, cause } = failure;
+  return new LibsqlBatchError(message, index, code, extendedCode, rawCode, cause);
 }
 
 /** Returns whether a node has refused statements for their content or size, so that they have had no effect.
  *  @type {(error: unknown) => error is KissVDBError} */
 function isRefused(error) {
-  return error instanceof KissVDBError && ['sqlite_error', 'invalid_argument', 'payload_too_large'].includes(error.code);
+  return error instanceof KissVDBError
+    && ['sqlite_error', 'invalid_argument', 'payload_too_large'].includes(error.code);
 }
 
 // As much of SQLite's grammar as tells where a statement ends and what kind it is.
 
 /**
  * @typedef {object} Syntax
- * @property {'read' | 'write' | 'pragma' | 'control' | 'nothing'} kind `control` begins or ends a transaction or a
- *   savepoint
+ * @property {'read' | 'write' | 'pragma' | 'control' | 'nothing' | 'several'} kind `control` begins or ends a
+ *   transaction or a savepoint; `several` is a pragma or a control that is followed by another statement
  * @property {string[]} words the first tokens in upper case, or all tokens of a `pragma` or a `control`
- * @property {boolean} readsCounters whether running the statement calls last_insert_rowid(), changes() or total_changes()
+ * @property {string[]} counters those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that running the statement calls
  */
 
 /** Matches space, a comment, a quoted token, a word or any other character. A doubled quote begins another token. */
-const TOKEN = /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
+const TOKEN =
+  /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
 
 const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
 const CONTROL_VERBS = ['BEGIN', 'COMMIT', 'END', 'ROLLBACK', 'SAVEPOINT', 'RELEASE'];
@@ -149,16 +152,20 @@ function classify(sql) {
   if (verb === 'PRAGMA' || verb === 'VACUUM' || CONTROL_VERBS.includes(verb)) {
     const words = [verb, ...lexer.rest()];
     while (words.at(-1) === ';') words.pop();
-    // A node explains why it refuses several statements, or VACUUM INTO.
-    if (words.includes(';') || words.includes('INTO')) return { kind: 'write', words, readsCounters: false };
-    const kind = verb === 'PRAGMA' ? 'pragma' : verb === 'VACUUM' ? 'nothing' : 'control';
-    return { kind, words, readsCounters: false };
+    return { kind: kindOfCommand(words), words, counters: [] };
   }
-  if (!verb) return { kind: 'nothing', words: [], readsCounters: false };
+  if (!verb) return { kind: 'nothing', words: [], counters: [] };
   if (verb === 'WITH') verb = verbAfterTables(lexer);
   const evaluates = !['CREATE', 'ALTER', 'EXPLAIN'].includes(verb);
   const kind = QUERY_VERBS.includes(verb) ? 'read' : 'write';
-  return { kind, words: [verb, lexer.next()], readsCounters: evaluates && callsCounter(sql) };
+  return { kind, words: [verb, lexer.next()], counters: evaluates ? countersIn(sql) : [] };
+}
+
+/** @type {(words: string[]) => Syntax['kind']} */
+function kindOfCommand(words) {
+  if (words.includes(';')) return 'several';
+  if (words[0] === 'VACUUM') return words.includes('INTO') ? 'write' : 'nothing'; // Each node maintains its own file.
+  return words[0] === 'PRAGMA' ? 'pragma' : 'control';
 }
 
 /** Skips the common table expressions after WITH, and returns the first token of the statement that uses them.
@@ -173,10 +180,11 @@ function verbAfterTables(lexer) {
 }
 
 /** @param {string} sql */
-function callsCounter(sql) {
-  if (!MENTIONS_COUNTER.test(sql)) return false;
+function countersIn(sql) {
+  if (!MENTIONS_COUNTER.test(sql)) return [];
   const tokens = new Lexer(sql).rest();
-  return tokens.some((token, i) => COUNTERS.includes(unquote(token)) && tokens[i + 1] === '(' && tokens[i + 2] === ')');
+  const called = tokens.filter((_, i) => tokens[i + 1] === '(' && tokens[i + 2] === ')');
+  return called.map(unquote).filter(name => COUNTERS.includes(name));
 }
 
 /** @param {string} token */
@@ -250,6 +258,15 @@ function parsePragma(words) {
   return { name: unquote(name), value: mark === '=' || mark === '(' ? value || '0' : '' };
 }
 
+/** Returns whether a pragma is a query that a node can answer, such as `table_info`.
+ *  @param {string[]} words */
+function describes(words) {
+  const { name, value } = parsePragma(words);
+  if (name === 'FOREIGN_KEYS') return false;
+  if (name === 'DEFER_FOREIGN_KEYS' || STORED_PRAGMAS.includes(name)) return !value;
+  return !isIgnored(name, value);
+}
+
 /** Returns whether a value turns a pragma on. SQLite takes a number beyond 32 bits for zero.
  *  @param {string} value */
 function isOn(value) {
@@ -291,7 +308,7 @@ function isIgnored(name, value) {
  * @property {any} [last_insert_id]
  */
 
-/** Requests results in which every value keeps its type: only an integer is a number without a fraction or an exponent. */
+/** Requests results in which every value keeps its type: only an integer has neither a fraction nor an exponent. */
 const LOSSLESS = { rows: 'arrays', big_integers: 'numbers', infinity: 'numbers' };
 
 /** @type {Record<IntMode, (digits: string) => number | bigint | string>} */
@@ -390,7 +407,7 @@ function valueToJSON(value) {
 /** @typedef {InValue[] | Record<string, InValue>} InArgs */
 /** @typedef {string | {sql: string, args?: InArgs}} InStatement */
 
-/** @typedef {Syntax & {body: {sql: string, params: object}, size: number}} Prepared `size` estimates the body's bytes */
+/** @typedef {Syntax & {body: {sql: string, params: object}, size: number}} Prepared `size` is roughly in bytes */
 
 /** The limits of a group, which is a list of writes that share a request. */
 const MAX_GROUP = 1024, MAX_GROUP_BYTES = 2 ** 20;
@@ -436,6 +453,12 @@ function encodeValue(value, intMode) {
   throw new TypeError(`${type} cannot be passed as an argument to the database`);
 }
 
+/** Returns whether a statement only reads, and does not depend on the state of a connection.
+ *  @param {Prepared} statement */
+function isQuery({ kind, words, counters }) {
+  return kind === 'pragma' ? describes(words) : kind === 'read' && counters.length === 0;
+}
+
 /** Returns the writes from `start` on that can share a request. It returns none if that statement is no write.
  *  @type {(statements: Prepared[], start: number) => Prepared[]} */
 function groupAt(statements, start) {
@@ -455,7 +478,7 @@ function groupAt(statements, start) {
  * @property {boolean} readOnly
  * @property {boolean} keysOn the current setting of foreign keys
  * @property {boolean} keysFixed whether the transaction began with foreign keys off, which then lasts until its end
- * @property {boolean} wrote
+ * @property {string[]} verbs the verbs of its writes
  * @property {string[]} savepoints the open savepoints, but only if the first of them began the transaction
  */
 
@@ -496,7 +519,7 @@ class Connection {
   /** @type {(readOnly: boolean, keysOn?: boolean) => Promise<OpenTransaction>} */
   async #begin(readOnly, keysOn = this.#keys.on) {
     const tx = await this.#database.begin(readOnly);
-    const open = { tx, readOnly, keysOn: true, keysFixed: !keysOn, wrote: false, savepoints: [] };
+    const open = { tx, readOnly, keysOn: true, keysFixed: !keysOn, verbs: [], savepoints: [] };
     this.#open = open;
     try {
       await this.#switchKeys(open, keysOn);
@@ -539,20 +562,14 @@ class Connection {
 
   /** @type {(statement: Prepared) => Promise<Reply>} */
   async #runAlone(statement) {
+    if (statement.kind === 'several') throw refusal('there is more behind the end of the statement');
     if (statement.kind === 'pragma') return this.#pragma(statement);
     if (statement.kind === 'read') {
-      this.#checkCounters(statement);
+      checkCounters(statement, this.#open?.verbs ?? []);
       return this.#database.read(statement.body, this.#open?.tx);
     }
     if (statement.kind === 'control') await this.#control(statement);
     return {};
-  }
-
-  /** @param {Prepared} statement */
-  #checkCounters({ readsCounters }) {
-    if (!readsCounters || this.#open?.wrote) return;
-    throw refusal('last_insert_rowid() and changes() see only the writes of their own transaction: '
-      + 'use a transaction, RETURNING, or the result of the write');
   }
 
   /** Runs writes in one request. If that is refused, the writes before the failing one must still take effect.
@@ -574,19 +591,24 @@ class Connection {
         replies.length = start + (error.operation ?? 0);
         throw error;
       }
-      if (group[cut].readsCounters && !this.#open) throw error;
-      await this.#writeInOrder(group.slice(cut), replies);
+      const rest = group.slice(cut);
+      // The commit of the first part has reset the counters.
+      if (!this.#open && rest.some(({ counters }) => counters.length > 0)) throw error;
+      await this.#writeInOrder(rest, replies);
     }
   }
 
   /** Runs a group of writes atomically.
    *  @type {(group: Prepared[]) => Promise<Reply[]>} */
   async write(group) {
-    this.#checkCounters(group[0]);
-    const open = this.#open;
+    const open = this.#open, verbs = [...open?.verbs ?? []];
+    for (const statement of group) {
+      checkCounters(statement, verbs);
+      if (!verbs.includes(statement.words[0])) verbs.push(statement.words[0]);
+    }
     if (!open && !this.#keys.on) return this.#writeWithKeysOff(group);
     const replies = await this.#database.write(group.map(({ body }) => body), open?.tx);
-    if (open) open.wrote = true;
+    if (open) open.verbs = verbs;
     return replies;
   }
 
@@ -622,6 +644,7 @@ class Connection {
   /** @type {(statement: Prepared) => Promise<Reply>} */
   async #pragma({ words, body }) {
     const { name, value } = parsePragma(words), open = this.#open;
+    if (describes(words)) return this.#database.read(body, open?.tx);
     if (name === 'FOREIGN_KEYS' && !value) {
       const on = open?.keysOn ?? this.#keys.on;
       return { columns: ['foreign_keys'], types: [null], rows: [[{ digits: on ? '1' : '0' }]] };
@@ -630,12 +653,10 @@ class Connection {
       // SQLite ignores this pragma within a transaction, but migrations send it there to keep their child rows.
       if (!open) this.#keys.on = isOn(value);
       else if (!open.keysFixed) await this.#switchKeys(open, isOn(value));
-    } else if (name === 'DEFER_FOREIGN_KEYS' && value) {
+    } else if (name === 'DEFER_FOREIGN_KEYS') {
       if (open && !open.readOnly) await this.#database.write([body], open.tx);
-    } else if (STORED_PRAGMAS.includes(name) && value) {
+    } else if (STORED_PRAGMAS.includes(name)) {
       await this.#database.write([body], open?.tx);
-    } else if (!isIgnored(name, value)) {
-      return this.#database.read(body, open?.tx);
     }
     return {};
   }
@@ -675,6 +696,15 @@ class Connection {
     else savepoints.length = savepoints.lastIndexOf(name) + (verb === 'RELEASE' ? 0 : 1);
     if (savepoints.length === 0) await this.commit();
   }
+}
+
+/** Refuses a statement that would read a counter that none of the earlier writes of its transaction has set.
+ *  @type {(statement: Prepared, verbs: string[]) => void} */
+function checkCounters({ counters }, verbs) {
+  const inserted = verbs.includes('INSERT') || verbs.includes('REPLACE');
+  if (counters.every(counter => (counter === 'LAST_INSERT_ROWID' ? inserted : verbs.length > 0))) return;
+  throw refusal('last_insert_rowid() and changes() see only the writes of their own transaction: '
+    + 'use a transaction, RETURNING, or the result of the write');
 }
 
 // The requests for statements.
@@ -835,7 +865,7 @@ export class LibsqlClient {
   async batch(statements, mode = 'deferred') {
     checkMode(mode);
     const { intMode } = this.#database, prepared = prepareAll(statements, intMode), connection = this.#connect();
-    const reads = mode !== 'write' && prepared.every(({ kind, readsCounters }) => kind === 'read' && !readsCounters);
+    const reads = mode !== 'write' && prepared.every(isQuery);
     const oneGroup = mode !== 'read' && this.#keys.on && groupAt(prepared, 0).length === prepared.length;
     let replies;
     if (reads || prepared.length === 0) replies = await this.#readAtOnce(prepared);
@@ -853,7 +883,7 @@ export class LibsqlClient {
     });
   }
 
-  /** Like `batch`, but with foreign keys off, so that dropping a table keeps its child rows. The commit checks all rows.
+  /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit checks all rows.
    *  @type {(statements: (InStatement | [string, InArgs?])[]) => Promise<ResultSet[]>} */
   async migrate(statements) {
     const { intMode } = this.#database, prepared = prepareAll(statements, intMode), connection = this.#connect();

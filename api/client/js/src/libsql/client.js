@@ -6,7 +6,7 @@ import { Database } from './database.js';
 import { LibsqlError, isRefused, refusal, translate, translateInBatch } from './error.js';
 import { ForeignKeys } from './foreignkeys.js';
 import { Rows } from './result.js';
-import { groupAt, prepare } from './statement.js';
+import { groupAt, isQuery, prepare } from './statement.js';
 import { split } from './syntax.js';
 
 /** @typedef {import('./database.js').LibsqlOptions} LibsqlOptions */
@@ -54,7 +54,7 @@ export class LibsqlClient {
   async batch(statements, mode = 'deferred') {
     checkMode(mode);
     const { intMode } = this.#database, prepared = prepareAll(statements, intMode), connection = this.#connect();
-    const reads = mode !== 'write' && prepared.every(({ kind, readsCounters }) => kind === 'read' && !readsCounters);
+    const reads = mode !== 'write' && prepared.every(isQuery);
     const oneGroup = mode !== 'read' && this.#keys.on && groupAt(prepared, 0).length === prepared.length;
     let replies;
     if (reads || prepared.length === 0) replies = await this.#readAtOnce(prepared);
@@ -72,7 +72,7 @@ export class LibsqlClient {
     });
   }
 
-  /** Like `batch`, but with foreign keys off, so that dropping a table keeps its child rows. The commit checks all rows.
+  /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit checks all rows.
    *  @type {(statements: (InStatement | [string, InArgs?])[]) => Promise<ResultSet[]>} */
   async migrate(statements) {
     const { intMode } = this.#database, prepared = prepareAll(statements, intMode), connection = this.#connect();

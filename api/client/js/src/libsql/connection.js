@@ -2,7 +2,7 @@
 
 import { KissVDBError, Transaction } from '../../kissvdb.js';
 import { isRefused, refusal } from './error.js';
-import { STORED_PRAGMAS, isIgnored, isOn, parsePragma } from './pragma.js';
+import { STORED_PRAGMAS, describes, isOn, parsePragma } from './pragma.js';
 import { groupAt } from './statement.js';
 import { parseControl } from './syntax.js';
 
@@ -17,7 +17,7 @@ import { parseControl } from './syntax.js';
  * @property {boolean} readOnly
  * @property {boolean} keysOn the current setting of foreign keys
  * @property {boolean} keysFixed whether the transaction began with foreign keys off, which then lasts until its end
- * @property {boolean} wrote
+ * @property {string[]} verbs the verbs of its writes
  * @property {string[]} savepoints the open savepoints, but only if the first of them began the transaction
  */
 
@@ -58,7 +58,7 @@ export class Connection {
   /** @type {(readOnly: boolean, keysOn?: boolean) => Promise<OpenTransaction>} */
   async #begin(readOnly, keysOn = this.#keys.on) {
     const tx = await this.#database.begin(readOnly);
-    const open = { tx, readOnly, keysOn: true, keysFixed: !keysOn, wrote: false, savepoints: [] };
+    const open = { tx, readOnly, keysOn: true, keysFixed: !keysOn, verbs: [], savepoints: [] };
     this.#open = open;
     try {
       await this.#switchKeys(open, keysOn);
@@ -101,20 +101,14 @@ export class Connection {
 
   /** @type {(statement: Prepared) => Promise<Reply>} */
   async #runAlone(statement) {
+    if (statement.kind === 'several') throw refusal('there is more behind the end of the statement');
     if (statement.kind === 'pragma') return this.#pragma(statement);
     if (statement.kind === 'read') {
-      this.#checkCounters(statement);
+      checkCounters(statement, this.#open?.verbs ?? []);
       return this.#database.read(statement.body, this.#open?.tx);
     }
     if (statement.kind === 'control') await this.#control(statement);
     return {};
-  }
-
-  /** @param {Prepared} statement */
-  #checkCounters({ readsCounters }) {
-    if (!readsCounters || this.#open?.wrote) return;
-    throw refusal('last_insert_rowid() and changes() see only the writes of their own transaction: '
-      + 'use a transaction, RETURNING, or the result of the write');
   }
 
   /** Runs writes in one request. If that is refused, the writes before the failing one must still take effect.
@@ -136,19 +130,24 @@ export class Connection {
         replies.length = start + (error.operation ?? 0);
         throw error;
       }
-      if (group[cut].readsCounters && !this.#open) throw error;
-      await this.#writeInOrder(group.slice(cut), replies);
+      const rest = group.slice(cut);
+      // The commit of the first part has reset the counters.
+      if (!this.#open && rest.some(({ counters }) => counters.length > 0)) throw error;
+      await this.#writeInOrder(rest, replies);
     }
   }
 
   /** Runs a group of writes atomically.
    *  @type {(group: Prepared[]) => Promise<Reply[]>} */
   async write(group) {
-    this.#checkCounters(group[0]);
-    const open = this.#open;
+    const open = this.#open, verbs = [...open?.verbs ?? []];
+    for (const statement of group) {
+      checkCounters(statement, verbs);
+      if (!verbs.includes(statement.words[0])) verbs.push(statement.words[0]);
+    }
     if (!open && !this.#keys.on) return this.#writeWithKeysOff(group);
     const replies = await this.#database.write(group.map(({ body }) => body), open?.tx);
-    if (open) open.wrote = true;
+    if (open) open.verbs = verbs;
     return replies;
   }
 
@@ -184,6 +183,7 @@ export class Connection {
   /** @type {(statement: Prepared) => Promise<Reply>} */
   async #pragma({ words, body }) {
     const { name, value } = parsePragma(words), open = this.#open;
+    if (describes(words)) return this.#database.read(body, open?.tx);
     if (name === 'FOREIGN_KEYS' && !value) {
       const on = open?.keysOn ?? this.#keys.on;
       return { columns: ['foreign_keys'], types: [null], rows: [[{ digits: on ? '1' : '0' }]] };
@@ -192,12 +192,10 @@ export class Connection {
       // SQLite ignores this pragma within a transaction, but migrations send it there to keep their child rows.
       if (!open) this.#keys.on = isOn(value);
       else if (!open.keysFixed) await this.#switchKeys(open, isOn(value));
-    } else if (name === 'DEFER_FOREIGN_KEYS' && value) {
+    } else if (name === 'DEFER_FOREIGN_KEYS') {
       if (open && !open.readOnly) await this.#database.write([body], open.tx);
-    } else if (STORED_PRAGMAS.includes(name) && value) {
+    } else if (STORED_PRAGMAS.includes(name)) {
       await this.#database.write([body], open?.tx);
-    } else if (!isIgnored(name, value)) {
-      return this.#database.read(body, open?.tx);
     }
     return {};
   }
@@ -237,4 +235,13 @@ export class Connection {
     else savepoints.length = savepoints.lastIndexOf(name) + (verb === 'RELEASE' ? 0 : 1);
     if (savepoints.length === 0) await this.commit();
   }
+}
+
+/** Refuses a statement that would read a counter that none of the earlier writes of its transaction has set.
+ *  @type {(statement: Prepared, verbs: string[]) => void} */
+function checkCounters({ counters }, verbs) {
+  const inserted = verbs.includes('INSERT') || verbs.includes('REPLACE');
+  if (counters.every(counter => (counter === 'LAST_INSERT_ROWID' ? inserted : verbs.length > 0))) return;
+  throw refusal('last_insert_rowid() and changes() see only the writes of their own transaction: '
+    + 'use a transaction, RETURNING, or the result of the write');
 }

@@ -73,11 +73,13 @@ export function translate(error) {
 export function translateInBatch(error, index) {
   const failure = translate(error);
   if (!(failure instanceof LibsqlError)) return failure;
-  return new LibsqlBatchError(failure.message, index, failure.code, failure.extendedCode, failure.rawCode, failure.cause);
+  const { message, code, extendedCode, rawCode, cause } = failure;
+  return new LibsqlBatchError(message, index, code, extendedCode, rawCode, cause);
 }
 
 /** Returns whether a node has refused statements for their content or size, so that they have had no effect.
  *  @type {(error: unknown) => error is KissVDBError} */
 export function isRefused(error) {
-  return error instanceof KissVDBError && ['sqlite_error', 'invalid_argument', 'payload_too_large'].includes(error.code);
+  return error instanceof KissVDBError
+    && ['sqlite_error', 'invalid_argument', 'payload_too_large'].includes(error.code);
 }

@@ -23,6 +23,15 @@ export function parsePragma(words) {
   return { name: unquote(name), value: mark === '=' || mark === '(' ? value || '0' : '' };
 }
 
+/** Returns whether a pragma is a query that a node can answer, such as `table_info`.
+ *  @param {string[]} words */
+export function describes(words) {
+  const { name, value } = parsePragma(words);
+  if (name === 'FOREIGN_KEYS') return false;
+  if (name === 'DEFER_FOREIGN_KEYS' || STORED_PRAGMAS.includes(name)) return !value;
+  return !isIgnored(name, value);
+}
+
 /** Returns whether a value turns a pragma on. SQLite takes a number beyond 32 bits for zero.
  *  @param {string} value */
 export function isOn(value) {
@@ -32,7 +41,7 @@ export function isOn(value) {
 
 /** Returns whether a pragma only tunes or maintains the file, or sets a value that is always in effect.
  *  @type {(name: string, value: string) => boolean} */
-export function isIgnored(name, value) {
+function isIgnored(name, value) {
   if (TUNING_PRAGMAS.includes(name)) return value !== '';
   if (ALWAYS_OFF_PRAGMAS.includes(name)) return ['0', 'OFF', 'NO', 'FALSE'].includes(value);
   if (name === 'ENCODING') return value === 'UTF-8' || value === 'UTF8';

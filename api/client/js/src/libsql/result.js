@@ -25,7 +25,7 @@ import { KissVDBError } from '../../kissvdb.js';
  * @property {any} [last_insert_id]
  */
 
-/** Requests results in which every value keeps its type: only an integer is a number without a fraction or an exponent. */
+/** Requests results in which every value keeps its type: only an integer has neither a fraction nor an exponent. */
 export const LOSSLESS = { rows: 'arrays', big_integers: 'numbers', infinity: 'numbers' };
 
 /** @type {Record<IntMode, (digits: string) => number | bigint | string>} */

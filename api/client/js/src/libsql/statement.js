@@ -1,6 +1,7 @@
 // Statements and their arguments.
 
 import { real } from '../../kissvdb.js';
+import { describes } from './pragma.js';
 import { INTEGERS } from './result.js';
 import { classify } from './syntax.js';
 
@@ -12,7 +13,7 @@ import { classify } from './syntax.js';
 /** @typedef {InValue[] | Record<string, InValue>} InArgs */
 /** @typedef {string | {sql: string, args?: InArgs}} InStatement */
 
-/** @typedef {Syntax & {body: {sql: string, params: object}, size: number}} Prepared `size` estimates the body's bytes */
+/** @typedef {Syntax & {body: {sql: string, params: object}, size: number}} Prepared `size` is roughly in bytes */
 
 /** The limits of a group, which is a list of writes that share a request. */
 const MAX_GROUP = 1024, MAX_GROUP_BYTES = 2 ** 20;
@@ -56,6 +57,12 @@ function encodeValue(value, intMode) {
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
   const type = value === undefined ? 'undefined' : `a value of type ${Object(value).constructor?.name ?? 'Object'}`;
   throw new TypeError(`${type} cannot be passed as an argument to the database`);
+}
+
+/** Returns whether a statement only reads, and does not depend on the state of a connection.
+ *  @param {Prepared} statement */
+export function isQuery({ kind, words, counters }) {
+  return kind === 'pragma' ? describes(words) : kind === 'read' && counters.length === 0;
 }
 
 /** Returns the writes from `start` on that can share a request. It returns none if that statement is no write.

@@ -2,14 +2,15 @@
 
 /**
  * @typedef {object} Syntax
- * @property {'read' | 'write' | 'pragma' | 'control' | 'nothing'} kind `control` begins or ends a transaction or a
- *   savepoint
+ * @property {'read' | 'write' | 'pragma' | 'control' | 'nothing' | 'several'} kind `control` begins or ends a
+ *   transaction or a savepoint; `several` is a pragma or a control that is followed by another statement
  * @property {string[]} words the first tokens in upper case, or all tokens of a `pragma` or a `control`
- * @property {boolean} readsCounters whether running the statement calls last_insert_rowid(), changes() or total_changes()
+ * @property {string[]} counters those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that running the statement calls
  */
 
 /** Matches space, a comment, a quoted token, a word or any other character. A doubled quote begins another token. */
-const TOKEN = /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
+const TOKEN =
+  /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
 
 const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
 const CONTROL_VERBS = ['BEGIN', 'COMMIT', 'END', 'ROLLBACK', 'SAVEPOINT', 'RELEASE'];
@@ -51,16 +52,20 @@ export function classify(sql) {
   if (verb === 'PRAGMA' || verb === 'VACUUM' || CONTROL_VERBS.includes(verb)) {
     const words = [verb, ...lexer.rest()];
     while (words.at(-1) === ';') words.pop();
-    // A node explains why it refuses several statements, or VACUUM INTO.
-    if (words.includes(';') || words.includes('INTO')) return { kind: 'write', words, readsCounters: false };
-    const kind = verb === 'PRAGMA' ? 'pragma' : verb === 'VACUUM' ? 'nothing' : 'control';
-    return { kind, words, readsCounters: false };
+    return { kind: kindOfCommand(words), words, counters: [] };
   }
-  if (!verb) return { kind: 'nothing', words: [], readsCounters: false };
+  if (!verb) return { kind: 'nothing', words: [], counters: [] };
   if (verb === 'WITH') verb = verbAfterTables(lexer);
   const evaluates = !['CREATE', 'ALTER', 'EXPLAIN'].includes(verb);
   const kind = QUERY_VERBS.includes(verb) ? 'read' : 'write';
-  return { kind, words: [verb, lexer.next()], readsCounters: evaluates && callsCounter(sql) };
+  return { kind, words: [verb, lexer.next()], counters: evaluates ? countersIn(sql) : [] };
+}
+
+/** @type {(words: string[]) => Syntax['kind']} */
+function kindOfCommand(words) {
+  if (words.includes(';')) return 'several';
+  if (words[0] === 'VACUUM') return words.includes('INTO') ? 'write' : 'nothing'; // Each node maintains its own file.
+  return words[0] === 'PRAGMA' ? 'pragma' : 'control';
 }
 
 /** Skips the common table expressions after WITH, and returns the first token of the statement that uses them.
@@ -75,10 +80,11 @@ function verbAfterTables(lexer) {
 }
 
 /** @param {string} sql */
-function callsCounter(sql) {
-  if (!MENTIONS_COUNTER.test(sql)) return false;
+function countersIn(sql) {
+  if (!MENTIONS_COUNTER.test(sql)) return [];
   const tokens = new Lexer(sql).rest();
-  return tokens.some((token, i) => COUNTERS.includes(unquote(token)) && tokens[i + 1] === '(' && tokens[i + 2] === ')');
+  const called = tokens.filter((_, i) => tokens[i + 1] === '(' && tokens[i + 2] === ')');
+  return called.map(unquote).filter(name => COUNTERS.includes(name));
 }
 
 /** @param {string} token */
