@@ -114,6 +114,7 @@ var floorPlan = map[string][]string{
 	"e2e/thirdparty/mcp":        {},
 	"e2e/thirdparty/migrations": {},
 	"e2e/thirdparty/models":     {},
+	"e2e/thirdparty/orms":       {},
 	"e2e/upgrade":               {},
 	"e2e/web":                   {},
 
@@ -329,6 +330,7 @@ var testImports = map[string][]string{
 	"e2e/thirdparty/models": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "internal/ports",
 	},
+	"e2e/thirdparty/orms": {"e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/upgrade": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
 		"e2e/harness/wan", "fsm/record", "internal/task",
