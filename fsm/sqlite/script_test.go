@@ -192,6 +192,28 @@ func TestPlanRefuses(t *testing.T) {
 	}
 }
 
+// TestPlanHidesNoStatement checks that a statement cannot be lost behind a statement that syntax.Plan replaces.
+func TestPlanHidesNoStatement(t *testing.T) {
+	t.Parallel()
+	texts := []string{"BEGIN", "PRAGMA foreign_keys = ON", "PRAGMA synchronous = OFF", "PRAGMA defer_foreign_keys = ON", "COMMIT"}
+	planWith := func(index int, suffix string) error {
+		var statements []record.SQLStatement
+		for _, text := range texts {
+			statements = append(statements, stmt(text))
+		}
+		statements[index] = stmt(texts[index] + suffix)
+		return plan(record.NewSQLExec(statements...))
+	}
+	for i, text := range texts {
+		if err := planWith(i, "; ; PRAGMA journal_mode = WAL; -- DELETE FROM t"); err != nil {
+			t.Errorf("%s and nothing that has an effect: %v", text, err)
+		}
+		if err := planWith(i, "; DELETE FROM t"); err == nil || !strings.Contains(err.Error(), "more behind the end") {
+			t.Errorf("%s and a DELETE: %v", text, err)
+		}
+	}
+}
+
 // TestDump checks that the unmodified output of the sqlite3 shell's .dump command loads as a script, and
 // that unsupported dumps are rejected.
 func TestDump(t *testing.T) {

@@ -87,7 +87,7 @@ func Classify(sql string) (Class, error) {
 	case kind == tokenEnd:
 		return c, nil
 	case ended:
-		return c, refuse("there is more behind the end of the statement")
+		return c, errSeveral
 	default:
 		return c, errNear(token)
 	}

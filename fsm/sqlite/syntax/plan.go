@@ -67,6 +67,7 @@ var (
 	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: " +
 		"only BEGIN and COMMIT may enclose its statements. " +
 		"A savepoint needs /v1/sql/begin, and a request of its own")
+	errSeveral     = refuse("there is more behind the end of the statement")
 	errNestedBegin = refuse("the previous BEGIN has no COMMIT")
 	errNoBegin     = refuse("there is no matching BEGIN")
 )
@@ -107,9 +108,28 @@ func (p *plan) add(s *record.SQLStatement) *fault.Error {
 	return nil
 }
 
+// set replaces a statement by an action. SQLite will not compile its text, and so cannot notice a second statement in it.
 func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error {
+	if hidesStatement(nocopy.String(s.SQL)) {
+		return errSeveral
+	}
 	s.Action, p.script = action, true
 	return nil
+}
+
+// hidesStatement reports whether the first statement of sql is followed by another statement that would have an effect.
+func hidesStatement(sql string) bool {
+	l := lexer{text: sql}
+	for first := true; ; {
+		text, end := l.statement()
+		if text != "" && !first && (FirstWord(text) != "PRAGMA" || !isIgnored(parsePragma(text))) {
+			return true
+		}
+		if end != tokenSemicolon {
+			return false
+		}
+		first = first && text == ""
+	}
 }
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
