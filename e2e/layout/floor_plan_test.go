@@ -111,6 +111,7 @@ var floorPlan = map[string][]string{
 	"e2e/sqldriver":             {},
 	"e2e/sqlite":                {},
 	"e2e/thirdparty":            {"e2e/harness"},
+	"e2e/thirdparty/langchain":  {},
 	"e2e/thirdparty/mcp":        {},
 	"e2e/thirdparty/migrations": {},
 	"e2e/thirdparty/models":     {},
@@ -325,6 +326,7 @@ var testImports = map[string][]string{
 		"e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "fsm/record", "internal/fault", "internal/sqltext",
 		"node",
 	},
+	"e2e/thirdparty/langchain":  {"e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/thirdparty/mcp":        {"e2e/harness", "e2e/thirdparty", "node/embedding/embeddingtest"},
 	"e2e/thirdparty/migrations": {"api/client/sqldriver", "e2e/harness", "e2e/thirdparty"},
 	"e2e/thirdparty/models": {
