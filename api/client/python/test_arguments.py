@@ -45,6 +45,12 @@ class NameTest(ArgumentTest):
                 vectors.add(id, [1])
                 self.assertEqual(vectors.delete_many([id]), [None])
 
+    def test_idempotency_keys_and_queues(self):
+        once = self.db.using(key=0)
+        self.assertEqual([once.add("added once").value for _ in range(2)], [1, 1])
+        queue = self.db.using(key=UUID(int=2)).queue(2032)
+        self.assertEqual((queue.name, queue.push(1)), ("2032", str(UUID(int=2))))
+
     def test_combined_calls(self):
         ids = [*range(20), *(UUID(int=i) for i in range(20))]
 
@@ -97,6 +103,16 @@ class NumPyTest(ArgumentTest):
         docs.put(seven, {"n": seven, "all": numpy.array([0.5, 1], "float32")})
         self.assertEqual(docs.get("7").doc, {"n": 7, "all": [0.5, 1]})
         self.assertEqual(docs.count({"n": seven}), 1)
+
+    def test_options(self):
+        two, minute = numpy.int64(2), numpy.float32(60)
+        with Client(URL, timeout=minute, page_size=two) as db:
+            docs = db.using(timeout=minute, min_offset=two).session(two).documents("options")
+            for id in range(3):
+                docs.put(id, {}, ttl=minute)
+            self.assertEqual(len(list(docs.find(limit=two))), 2)
+            with db.lock("options", minute, timeout=minute) as lock:
+                self.assertFalse(lock.wait_lost(numpy.float32(0.01)))
 
     def test_times_do_not_become_numbers(self):
         for value in (numpy.datetime64(1, "ns"), numpy.timedelta64(1, "ns")):

@@ -9,7 +9,8 @@ from typing import Callable, Optional, Union
 
 from .transport import Net
 
-APIKey = Union[str, Callable[[], str]]  #: an API key, a token, or a function that returns a token
+#: an API key, a token, or a function that returns the current token, if there is one
+APIKey = Union[str, Callable[[], Optional[str]]]
 OnRefused = Callable[[str], object]  #: a function that receives a refused token
 
 MAX_REPLACEMENTS = 2  # how often in a row a call replaces a refused token
@@ -19,7 +20,8 @@ log = logging.getLogger("kissvdb")
 
 def current(api_key: APIKey) -> str:
     """Return the credential for the next call. It may depend on the calling thread or task."""
-    return api_key() if callable(api_key) else api_key
+    credential = api_key() if callable(api_key) else api_key
+    return credential or ""
 
 
 def try_current(api_key: APIKey) -> str:
@@ -51,7 +53,7 @@ class User:
         """Return the credential. Only the first successful call asks the token function."""
         if self._credential is None:
             try:
-                self._credential = current(self._api_key) or ""
+                self._credential = current(self._api_key)
             except OSError as error:
                 self.failure = error
                 raise

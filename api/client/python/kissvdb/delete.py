@@ -15,11 +15,11 @@ async def delete_matching(core: Core, options: Options, at: str, filter: Filter)
     """Repeat a delete request until nothing matches, and return the number of items deleted."""
     options = options.keep_user()
     request = write_request("POST", at, encode({"filter": filter}))
-    deleted: int = 0
+    deleted = 0
     rounds = 0
     while True:
         response = json.loads(await Call(core, options.for_part(rounds), request).read())
-        deleted += response["deleted"]
+        deleted += int(response["deleted"])
         if not response.get("more"):
             return deleted
         rounds += 1

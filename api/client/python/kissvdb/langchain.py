@@ -34,6 +34,7 @@ except ModuleNotFoundError as error:
     message = f"kissvdb.langchain needs the extra kissvdb[langchain]: {error}"
     raise ModuleNotFoundError(message, name=error.name) from error
 
+from .arguments import Name, Vector
 from .batch import MAX_ITEMS
 from .embedding import PassageHit
 from .errors import Conflict, Error, NotFound
@@ -111,7 +112,7 @@ class KissVDBVectorStore(VectorStore):
         embedding: Embeddings,
         metadatas: Optional[Iterable[Mapping[Any, Any]]] = None,
         *,
-        ids: Optional[Iterable[Optional[str]]] = None,
+        ids: Optional[Iterable[Optional[Name]]] = None,
         batch_size: int = MAX_ITEMS,
         **kwargs: Any,
     ) -> _Store:
@@ -130,7 +131,7 @@ class KissVDBVectorStore(VectorStore):
         texts: Iterable[str],
         metadatas: Optional[Iterable[Mapping[Any, Any]]] = None,
         *,
-        ids: Optional[Iterable[Optional[str]]] = None,
+        ids: Optional[Iterable[Optional[Name]]] = None,
         batch_size: int = MAX_ITEMS,
         **kwargs: Any,
     ) -> List[str]:
@@ -163,7 +164,11 @@ class KissVDBVectorStore(VectorStore):
         return self.add_texts(texts, [document.metadata for document in documents], **kwargs)
 
     def delete(
-        self, ids: Optional[Iterable[str]] = None, *, filter: Optional[Filter] = None, **kwargs: Any
+        self,
+        ids: Optional[Iterable[Name]] = None,
+        *,
+        filter: Optional[Filter] = None,
+        **kwargs: Any,
     ) -> bool:
         """Delete the documents with these ids, or those that match a filter that is not empty.
 
@@ -180,7 +185,7 @@ class KissVDBVectorStore(VectorStore):
             raise ValueError("delete needs either ids or a filter that is not empty")
         return True
 
-    def get_by_ids(self, ids: Iterable[str], /) -> List[Document]:
+    def get_by_ids(self, ids: Iterable[Name], /) -> List[Document]:
         """Return the documents that exist, each once, in the order of `ids`."""
         wanted = list(dict.fromkeys(_point_id(_as_id(id)) for id in _as_list("ids", ids)))
         found: Dict[str, Point] = {}
@@ -197,7 +202,7 @@ class KissVDBVectorStore(VectorStore):
         return self.similarity_search_by_vector(vector, k, filter, **kwargs)
 
     def similarity_search_by_vector(
-        self, embedding: Iterable[float], k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
+        self, embedding: Vector, k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
     ) -> List[Document]:
         """Like `similarity_search`, for a vector."""
         scored = self.similarity_search_with_score_by_vector(embedding, k, filter, **kwargs)
@@ -215,7 +220,7 @@ class KissVDBVectorStore(VectorStore):
         return self.similarity_search_with_score_by_vector(vector, k, filter, **kwargs)
 
     def similarity_search_with_score_by_vector(
-        self, embedding: Iterable[float], k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
+        self, embedding: Vector, k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
     ) -> List[Tuple[Document, float]]:
         """Like `similarity_search_with_score`, for a vector."""
         _refuse(kwargs)
@@ -246,7 +251,7 @@ class KissVDBVectorStore(VectorStore):
 
     def max_marginal_relevance_search_by_vector(
         self,
-        embedding: Sequence[float],
+        embedding: Vector,
         k: int = 4,
         fetch_k: int = 20,
         lambda_mult: float = 0.5,
@@ -257,14 +262,11 @@ class KissVDBVectorStore(VectorStore):
         _refuse(kwargs)
         if not 0 <= lambda_mult <= 1:
             raise ValueError(f"lambda_mult must be from 0 to 1, not {lambda_mult}")
+        query = list(map(float, embedding))
         hits = self._vectors.search(
-            embedding,
-            max(k, fetch_k),
-            filter=_point_filter(filter),
-            with_meta=True,
-            with_vector=True,
+            query, max(k, fetch_k), filter=_point_filter(filter), with_meta=True, with_vector=True
         )
-        chosen = _diverse(embedding, [hit.vector or [] for hit in hits], k, lambda_mult)
+        chosen = _diverse(query, [hit.vector for hit in hits], k, lambda_mult)
         return [_document(hits[index]) for index in chosen]
 
 
@@ -439,9 +441,7 @@ def _passage(hit: PassageHit, fields: Sequence[str]) -> Document:
     return Document(id=hit.id, page_content=hit.passage, metadata={**metadata, **(hit.doc or {})})
 
 
-def _diverse(
-    query: Sequence[float], vectors: List[List[float]], k: int, weight: float
-) -> List[int]:
+def _diverse(query: List[float], vectors: List[List[float]], k: int, weight: float) -> List[int]:
     """Return the indexes of up to `k` vectors, in the order of maximal marginal relevance."""
     relevance = [_cosine(query, vector) for vector in vectors]
     gains = dict(enumerate(relevance))  # the marginal relevance of the remaining vectors
@@ -457,6 +457,6 @@ def _diverse(
     return chosen
 
 
-def _cosine(a: Sequence[float], b: Sequence[float]) -> float:
+def _cosine(a: List[float], b: List[float]) -> float:
     lengths = math.hypot(*a) * math.hypot(*b)
-    return float(sum(map(mul, a, b))) / lengths if lengths else 0.0
+    return math.fsum(map(mul, a, b)) / lengths if lengths else 0.0

@@ -15,6 +15,7 @@ from itertools import chain
 from typing import Any, Dict, Iterable, List, Mapping, NamedTuple, Optional, Sequence, Tuple, Union
 from uuid import UUID, uuid4
 
+from .arguments import Integer, Name, Number, Vector, narrows_fields
 from .errors import Error, new_error
 from .request import as_name
 
@@ -25,17 +26,17 @@ PARSE_SIZE = 1 << 13
 Filter = Mapping[str, Any]
 """Selects documents or vectors: {"city": "Lima", "age": {"$gte": 18}}. See docs/DOCUMENTS.md."""
 
-Params = Union[Sequence[Any], Mapping[str, Any]]
+Params = Union[Iterable[Any], Mapping[str, Any]]
 """The parameters of an SQL statement: a sequence for ?, a mapping for :name.
 
 Values are None, bool, int, float, str and bytes. A date, time or datetime is sent as the text
 that SQLite's date functions read, a Decimal or UUID as its text.
 """
 
-Query = Union[str, Tuple[str, Params]]
+Query = Union[str, Tuple[str, Params], Sequence[Params]]
 """A read-only SQL statement: its text, or its text and its parameters."""
 
-TTL = Union[float, timedelta]
+TTL = Union[Number, timedelta]
 """A time to live, or another duration: seconds, or a timedelta."""
 
 Sort = Union[str, Sequence[str]]
@@ -53,14 +54,21 @@ class Item:
 
 
 @dataclass(frozen=True)
-class Put:
-    """A write of a key, for `put_many`."""
-
-    key: str
+class _PutArguments:
+    key: Name
     value: Any
     ttl: Optional[TTL] = None
-    if_revision: Optional[int] = None
+    if_revision: Optional[Integer] = None
     keep_ttl: bool = False
+
+
+@narrows_fields
+class Put(_PutArguments):
+    """A write of a key, for `put_many`. As with `Point`, the attributes have narrower types."""
+
+    key: str
+    ttl: Union[float, timedelta, None] = None
+    if_revision: Optional[int] = None
 
 
 @dataclass(frozen=True)
@@ -74,14 +82,25 @@ class Document:
 
 
 @dataclass(frozen=True)
-class Point:
-    """A vector with its id and metadata."""
-
-    id: str
-    vector: Iterable[float]
+class _PointArguments:
+    id: Name
+    vector: Vector
     meta: Any = None
     ttl: Optional[TTL] = None  #: the time to live to set when the point is written
     expires: Optional[datetime] = None  #: the expiry time of a point that was read, if any
+
+
+@narrows_fields
+class Point(_PointArguments):
+    """A vector with its id and metadata.
+
+    The attributes have the types of a point that was read. A point that the program creates keeps
+    its arguments, so its id may also be an integer or a UUID, and its vector any numbers.
+    """
+
+    id: str
+    vector: List[float]
+    ttl: Union[float, timedelta, None] = None
 
 
 @dataclass(frozen=True)
@@ -91,7 +110,8 @@ class Hit:
     id: str
     score: float
     meta: Any  #: None unless the search is `with_meta`
-    vector: Optional[List[float]] = None  #: None unless the search is `with_vector`
+    #: None unless the search is `with_vector`. Any stands for None, so callers need no check.
+    vector: Union[List[float], Any] = None
     #: The scores in the two rankings of a search with `text`. A score is None if its ranking lacks
     #: the hit. Nodes of version 0.4 report neither.
     vector_score: Optional[float] = field(default=None, compare=False)
@@ -303,7 +323,8 @@ def omit_none(**members: Any) -> Dict[str, Any]:
 
 
 def seconds(duration: TTL) -> float:
-    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+    plain: Union[float, timedelta] = from_numpy(duration)
+    return plain.total_seconds() if isinstance(plain, timedelta) else plain
 
 
 def milliseconds(ttl: Optional[TTL]) -> Optional[int]:
@@ -319,7 +340,7 @@ def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
         return datetime.max.replace(tzinfo=timezone.utc)
 
 
-def encode_vector(vector: Iterable[float]) -> str:
+def encode_vector(vector: Iterable[Any]) -> str:
     """Return a vector in base64, which is exact and takes a third of the space."""
     values = array("f", vector)
     if sys.byteorder == "big":
@@ -328,7 +349,7 @@ def encode_vector(vector: Iterable[float]) -> str:
 
 
 def put_options(
-    ttl: Optional[TTL], if_revision: Optional[int] = None, keep_ttl: bool = False
+    ttl: Optional[TTL], if_revision: Optional[Integer] = None, keep_ttl: bool = False
 ) -> Dict[str, Any]:
     return omit_none(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
 
@@ -349,7 +370,7 @@ def point(p: Point) -> Dict[str, Any]:
 
 
 def point_update(
-    id: str, vector: Optional[Iterable[float]], meta: Any, meta_patch: Any
+    id: Name, vector: Optional[Vector], meta: Any, meta_patch: Any
 ) -> Dict[str, Any]:
     members = omit_none(id=as_name(id), meta_patch=meta_patch)
     if vector is not None:
@@ -357,7 +378,7 @@ def point_update(
     return members if meta is ... else {**members, "meta": meta}
 
 
-def statement(sql: str, params: Params, expect_rows: Optional[int] = None) -> Dict[str, Any]:
+def statement(sql: str, params: Params, expect_rows: Optional[Integer] = None) -> Dict[str, Any]:
     if isinstance(params, (str, bytes)):
         raise TypeError("params must be a sequence or a mapping, such as [value]")
     values: Params

@@ -11,6 +11,7 @@ from typing import Any, Awaitable, Callable, Dict, Mapping, Optional, Union
 from urllib.parse import quote
 from uuid import UUID
 
+from .arguments import Name
 from .errors import Error, InvalidRequest
 
 MAX_STATEMENT_TIMEOUT = 7 * 24 * 3600.0
@@ -106,7 +107,7 @@ def write_request(method: str, at: str, body: Optional[bytes] = None, **query: A
     return Request(method, at, body, query_values(query), Kind.WRITE)
 
 
-def get_request(at: str, key: Optional[str]) -> Request:
+def get_request(at: str, key: Optional[Name]) -> Request:
     """Return a request that reads an item. It may be combined if `key` is given."""
     return Request("GET", at, shares=as_name(key))
 
@@ -154,14 +155,14 @@ def with_names(operation: Mapping[str, Any]) -> Dict[str, Any]:
     return {k: as_name(v) if k in ("key", "id", "collection") else v for k, v in operation.items()}
 
 
-def document_key(collection: str, id: str) -> str:
+def document_key(collection: Name, id: Name) -> str:
     """Return the key under which a document is stored."""
     return f"doc:{as_text(collection)}:{as_text(id)}"
 
 
-def path(*names: str) -> str:
+def path(*segments: Name) -> str:
     """Return the escaped path below /v1 with these segments."""
-    names = tuple(map(as_name, names))
+    names = tuple(map(as_name, segments))
     for name in names:
         if not isinstance(name, str):
             rule = "a key, an id or a collection must be a string, an integer or a UUID"

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
-from typing import Any, AsyncGenerator, Dict, List, Mapping, Optional, Sequence, Union
+from typing import Any, AsyncGenerator, Dict, Iterable, List, Mapping, Optional, Union
 
+from .arguments import Integer, Name
 from .call import FOREVER
 from .core import CHECK_INTERVAL, Core
 from .models import Event, Filter, Sort, View, encode, from_unix_ms, omit_none
@@ -17,13 +18,13 @@ Offset = Union[int, str]  # "now" and "oldest" are offsets, too
 
 
 def selection(
-    types: Optional[Sequence[str]] = None,
-    key_prefix: Optional[str] = None,
-    collection: Optional[str] = None,
+    types: Optional[Iterable[str]] = None,
+    key_prefix: Optional[Name] = None,
+    collection: Optional[Name] = None,
     filter: Optional[Filter] = None,
-    tables: Optional[Sequence[str]] = None,
+    tables: Optional[Iterable[str]] = None,
     sort: Optional[Sort] = None,
-    limit: Optional[int] = None,
+    limit: Optional[Integer] = None,
 ) -> Dict[str, str]:
     """Return the parameters that select events."""
     return omit_none(
@@ -37,7 +38,7 @@ def selection(
     )
 
 
-def comma_list(values: Optional[Sequence[str]]) -> Optional[str]:
+def comma_list(values: Optional[Iterable[str]]) -> Optional[str]:
     return values if values is None or isinstance(values, str) else ",".join(values)
 
 

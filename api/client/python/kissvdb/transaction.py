@@ -16,6 +16,7 @@ from typing import (
     TypeVar,
 )
 
+from .arguments import Integer, Name, Vector
 from .call import Call
 from .claim import Claim, Claimed
 from .core import Core
@@ -77,11 +78,11 @@ class Transaction:
 
     def put(
         self,
-        key: str,
+        key: Name,
         value: Any,
         *,
         ttl: Optional[TTL] = None,
-        if_revision: Optional[int] = None,
+        if_revision: Optional[Integer] = None,
         keep_ttl: bool = False,
     ) -> Outcome[Item]:
         """Write a key."""
@@ -92,37 +93,37 @@ class Transaction:
 
     def add(
         self,
-        key: str,
-        by: int = 1,
+        key: Name,
+        by: Integer = 1,
         *,
-        min: Optional[int] = None,
-        max: Optional[int] = None,
+        min: Optional[Integer] = None,
+        max: Optional[Integer] = None,
         ttl: Optional[TTL] = None,
     ) -> Outcome[Item]:
         """Add to a counter, as `Client.add` does."""
         options = omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))
         return self._add("state.add", read_item, key=key, by=by, **options)
 
-    def touch(self, key: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Outcome[Item]:
+    def touch(self, key: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Outcome[Item]:
         """Set the expiry of a key, as `Client.touch` does."""
         return self._add("state.touch", read_item, key=key, **put_options(ttl, if_revision))
 
-    def delete(self, key: str, *, if_revision: Optional[int] = None) -> Outcome[bool]:
+    def delete(self, key: Name, *, if_revision: Optional[Integer] = None) -> Outcome[bool]:
         """Remove a key. The outcome is whether it existed."""
         return self._add("state.delete", _deleted, key=key, **omit_none(if_revision=if_revision))
 
-    def check(self, key: str, revision: int) -> None:
+    def check(self, key: Name, revision: Integer) -> None:
         """Fail the transaction unless `key` is at `revision`, or absent if `revision` is 0."""
         self._add("state.check", lambda r: None, key=key, if_revision=revision)
 
     def put_document(
         self,
-        collection: str,
-        id: str,
+        collection: Name,
+        id: Name,
         doc: Any,
         *,
         ttl: Optional[TTL] = None,
-        if_revision: Optional[int] = None,
+        if_revision: Optional[Integer] = None,
         keep_ttl: bool = False,
     ) -> Outcome[Document]:
         """Write a document."""
@@ -130,7 +131,7 @@ class Transaction:
         return self._add("doc.put", read_document, collection=collection, id=id, doc=doc, **options)
 
     def insert_document(
-        self, collection: str, doc: Any, *, ttl: Optional[TTL] = None
+        self, collection: Name, doc: Any, *, ttl: Optional[TTL] = None
     ) -> Outcome[Document]:
         """Create a document under a new id."""
         options = put_options(ttl)
@@ -138,16 +139,16 @@ class Transaction:
 
     def update_documents(
         self,
-        collection: str,
+        collection: Name,
         filter: Filter,
         *,
         set: Optional[Mapping[str, Any]] = None,
         unset: Optional[Sequence[str]] = None,
         add: Optional[Mapping[str, Any]] = None,
         sort: Optional[Sort] = None,
-        limit: int = 1,
+        limit: Integer = 1,
         upsert: bool = False,
-        expect_documents: Optional[int] = None,
+        expect_documents: Optional[Integer] = None,
     ) -> Outcome[List[Document]]:
         """Change the first documents that match, as `Documents.update_matching` does."""
         members = update_members(
@@ -163,7 +164,7 @@ class Transaction:
         return self._add("doc.update", read_documents, collection=collection, **members)
 
     def patch_document(
-        self, collection: str, id: str, patch: Any, *, if_revision: Optional[int] = None
+        self, collection: Name, id: Name, patch: Any, *, if_revision: Optional[Integer] = None
     ) -> Outcome[Document]:
         """Apply a JSON merge patch to a document, as `Documents.patch` does."""
         options = omit_none(if_revision=if_revision)
@@ -172,17 +173,17 @@ class Transaction:
         )
 
     def delete_document(
-        self, collection: str, id: str, *, if_revision: Optional[int] = None
+        self, collection: Name, id: Name, *, if_revision: Optional[Integer] = None
     ) -> Outcome[bool]:
         """Remove a document. The outcome is whether it existed."""
         options = omit_none(if_revision=if_revision)
         return self._add("doc.delete", _deleted, collection=collection, id=id, **options)
 
-    def delete_documents(self, collection: str, filter: Filter) -> Outcome[int]:
+    def delete_documents(self, collection: Name, filter: Filter) -> Outcome[int]:
         """Remove up to 10,000 documents that match a filter. The outcome is their number."""
         return self._add("doc.delete_matching", _deleted, collection=collection, filter=filter)
 
-    def push(self, queue: str, payload: Any, *, delay: TTL = 0) -> str:
+    def push(self, queue: Name, payload: Any, *, delay: TTL = 0) -> str:
         """Add a job to a queue, as `Queue.push` does, and return its id."""
         id = new_job_id()
         self.update_documents(queue, **new_job(id, payload, delay))
@@ -202,11 +203,11 @@ class Transaction:
         """Fail the transaction unless the lock is still held."""
         self.check(lock.lease.key, lock.lease.revision)
 
-    def upsert_vector(self, collection: str, p: Point) -> None:
+    def upsert_vector(self, collection: Name, p: Point) -> None:
         """Write a vector."""
         self._add("vector.upsert", lambda r: None, collection=collection, **point(p))
 
-    def upsert_vectors(self, collection: str, points: Iterable[Point]) -> None:
+    def upsert_vectors(self, collection: Name, points: Iterable[Point]) -> None:
         """Write up to 10,000 vectors as one operation. A refused point fails the transaction."""
         items = [point(p) for p in points]
         if not items:
@@ -218,9 +219,9 @@ class Transaction:
 
     def update_vector(
         self,
-        collection: str,
-        id: str,
-        vector: Optional[Iterable[float]] = None,
+        collection: Name,
+        id: Name,
+        vector: Optional[Vector] = None,
         meta: Any = ...,
         *,
         meta_patch: Any = None,
@@ -229,16 +230,16 @@ class Transaction:
         members = point_update(id, vector, meta, meta_patch)
         self._add("vector.update", lambda r: None, collection=collection, **members)
 
-    def delete_vector(self, collection: str, id: str) -> None:
+    def delete_vector(self, collection: Name, id: Name) -> None:
         """Remove a vector, which must exist."""
         self._add("vector.delete", lambda r: None, collection=collection, id=id)
 
-    def delete_vectors(self, collection: str, filter: Filter) -> Outcome[int]:
+    def delete_vectors(self, collection: Name, filter: Filter) -> Outcome[int]:
         """Remove up to 10,000 vectors whose metadata matches. The outcome is their number."""
         return self._add("vector.delete_matching", _deleted, collection=collection, filter=filter)
 
     def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
     ) -> Outcome[Result]:
         """Run an SQL statement that writes, as `Client.execute` does."""
         members = statement(sql, params, expect_rows)

@@ -120,10 +120,10 @@ class Net(Protocol):
         """Cancel the background jobs."""
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run(coroutine: Awaitable[T]) -> T:
     """Run a coroutine that does its I/O through a BlockingNet, and return its result."""
     try:
-        coroutine.send(None)
+        coroutine.__await__().send(None)
     except StopIteration as end:
         return end.value  # type: ignore[no-any-return]
     raise RuntimeError("a blocking client has suspended")
@@ -134,12 +134,12 @@ def iterate(items: AsyncGenerator[T, None]) -> Iterator[T]:
     try:
         while True:
             try:
-                item: T = run(items.__anext__())  # type: ignore[arg-type]
+                item = run(items.__anext__())
             except StopAsyncIteration:
                 return
             yield item
     finally:
-        run(items.aclose())  # type: ignore[arg-type]
+        run(items.aclose())
 
 
 class BlockingTransport:

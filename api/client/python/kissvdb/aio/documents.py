@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, AsyncIterator, Callable, List, Literal, Mapping, Optional, Sequence
 
+from ..arguments import Integer, Name, Number
 from ..caller import AsyncCaller
 from ..core import Core
 from ..delete import delete_matching
@@ -24,6 +25,7 @@ from ..models import (
     Item,
     Sort,
     encode,
+    from_numpy,
     omit_none,
     put_options,
     read_document,
@@ -58,7 +60,7 @@ class AsyncDocuments(AsyncCaller):
         super().__init__(core, options)
         self._name = name
 
-    async def get(self, id: str) -> Document:
+    async def get(self, id: Name) -> Document:
         """Return a document, or raise NotFound."""
         at = path("doc", self._name, id)
         key = document_key(self._name, id) if USUAL_DOCUMENT.fullmatch(at) else None
@@ -69,11 +71,11 @@ class AsyncDocuments(AsyncCaller):
 
     async def put(
         self,
-        id: str,
+        id: Name,
         doc: Any,
         *,
         ttl: Optional[TTL] = None,
-        if_revision: Optional[int] = None,
+        if_revision: Optional[Integer] = None,
         keep_ttl: bool = False,
     ) -> Document:
         """Create or replace a document, which can be anything that the json module accepts.
@@ -91,7 +93,7 @@ class AsyncDocuments(AsyncCaller):
         request = write_request("POST", path("doc", self._name), encode(doc), **put_options(ttl))
         return read_document(await self._do(request))
 
-    async def touch(self, id: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
+    async def touch(self, id: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Item:
         """Let a document expire `ttl` seconds from now. See `Client.touch`."""
         at = path("state", document_key(self._name, id), "touch")
         request = write_request("POST", at, encode(put_options(ttl, if_revision)))
@@ -99,7 +101,7 @@ class AsyncDocuments(AsyncCaller):
 
     async def update(
         self,
-        id: str,
+        id: Name,
         change: Callable[[Any], Any],
         *,
         default: Any = None,
@@ -118,7 +120,9 @@ class AsyncDocuments(AsyncCaller):
         response, _ = await self._run(work)
         return read_document(response)
 
-    async def patch(self, id: str, patch: Any, *, if_revision: Optional[int] = None) -> Document:
+    async def patch(
+        self, id: Name, patch: Any, *, if_revision: Optional[Integer] = None
+    ) -> Document:
         """Apply a JSON merge patch to a document, or raise NotFound.
 
         None removes a field, and nested objects are merged.
@@ -128,7 +132,7 @@ class AsyncDocuments(AsyncCaller):
             await self._do(write_request("PATCH", at, encode(patch), if_revision=if_revision))
         )
 
-    async def delete(self, id: str, *, if_revision: Optional[int] = None) -> bool:
+    async def delete(self, id: Name, *, if_revision: Optional[Integer] = None) -> bool:
         """Remove a document, and return whether it existed."""
         at, options = path("doc", self._name, id), omit_none(if_revision=if_revision)
         request = item_request(
@@ -143,7 +147,7 @@ class AsyncDocuments(AsyncCaller):
         *,
         sort: Optional[Sort] = None,
         fields: Optional[Sequence[str]] = None,
-        limit: Optional[int] = None,
+        limit: Optional[Integer] = None,
     ) -> AsyncIterator[Document]:
         """Yield the documents that match a filter, in byte order of their ids unless sorted.
 
@@ -154,7 +158,7 @@ class AsyncDocuments(AsyncCaller):
         """
         at = path("doc", self._name, "find")
         query = omit_none(filter=filter, sort=sort, fields=fields)
-        pages = find_pages(self._core, self._options, at, "documents", query, limit)
+        pages = find_pages(self._core, self._options, at, "documents", query, from_numpy(limit))
         async for page in self._each(pages):
             for document in page:
                 yield read_document(document)
@@ -164,15 +168,15 @@ class AsyncDocuments(AsyncCaller):
         text: str = "",
         *,
         language: Optional[str] = None,
-        in_: Optional[Mapping[str, float]] = None,
+        in_: Optional[Mapping[str, Number]] = None,
         prefix: bool = False,
         match: Optional[Literal["any", "all"]] = None,
         syntax: Optional[Literal["plain"]] = None,
         sort: Optional[Sort] = None,
         filter: Optional[Filter] = None,
         fields: Optional[Sequence[str]] = None,
-        limit: Optional[int] = None,
-        offset: Optional[int] = None,
+        limit: Optional[Integer] = None,
+        offset: Optional[Integer] = None,
         facets: Optional[Sequence[str]] = None,
         highlight: bool = False,
     ) -> SearchResult:
@@ -216,9 +220,9 @@ class AsyncDocuments(AsyncCaller):
         unset: Optional[Sequence[str]] = None,
         add: Optional[Mapping[str, Any]] = None,
         sort: Optional[Sort] = None,
-        limit: int = 1,
+        limit: Integer = 1,
         upsert: bool = False,
-        expect_documents: Optional[int] = None,
+        expect_documents: Optional[Integer] = None,
     ) -> List[Document]:
         """Atomically change the first `limit` matching documents, and return the new versions.
 
@@ -259,8 +263,8 @@ class AsyncDocuments(AsyncCaller):
         text: str,
         *,
         filter: Optional[Filter] = None,
-        limit: int = 5,
-        per_document: int = 1,
+        limit: Integer = 5,
+        per_document: Integer = 1,
         fields: Optional[Sequence[str]] = None,
         language: Optional[str] = None,
     ) -> Answer:
@@ -287,9 +291,9 @@ class AsyncDocuments(AsyncCaller):
         fields: Sequence[str],
         *,
         filter_fields: Optional[Sequence[str]] = None,
-        dimensions: Optional[int] = None,
-        passage_bytes: Optional[int] = None,
-        max_passages: Optional[int] = None,
+        dimensions: Optional[Integer] = None,
+        passage_bytes: Optional[Integer] = None,
+        max_passages: Optional[Integer] = None,
         passage_prefix: Optional[str] = None,
         question_prefix: Optional[str] = None,
         title_field: Optional[str] = None,
@@ -317,14 +321,15 @@ class AsyncDocuments(AsyncCaller):
         """Return the collection's setting and its progress, or raise NotFound."""
         return read_status(await self._send_embed(read_request(path("embed", self._name))))
 
-    async def wait_for_embedding(self, timeout: Optional[float] = None) -> EmbeddingStatus:
+    async def wait_for_embedding(self, timeout: Optional[Number] = None) -> EmbeddingStatus:
         """Wait until no switch is pending, and all earlier changes are embedded or set aside.
 
         An outage of the provider does not end the wait, but a held switch raises Conflict with the
         code `switch_held`. After `timeout` seconds, the result is a status that is not `ready`.
         """
         request = read_request(path("embed", self._name))
-        return await self._run(wait_until_ready(self._core, self._options, request, timeout))
+        work = wait_until_ready(self._core, self._options, request, from_numpy(timeout))
+        return await self._run(work)
 
     async def retry_embedding(self) -> EmbeddingStatus:
         """Queue the passages and documents that were set aside again."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import asynccontextmanager
 from typing import Any, AsyncIterator, Mapping, Optional
 
+from ..arguments import Integer
 from ..caller import AsyncCaller
 from ..core import Core
 from ..models import Params, Result, Rows, read_result, read_rows, statement
@@ -24,7 +25,7 @@ class AsyncSQLTransaction(AsyncCaller):
         return read_rows(await self._run(self._statements.query(statement(sql, params))))
 
     async def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
     ) -> Result:
         """Run a statement that writes. If it is refused, the transaction stays open."""
         body = statement(sql, params, expect_rows)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any, AsyncIterator, Iterable, List, Literal, Mapping, Optional
 
 from ..batch import write_batch
+from ..arguments import Integer, Name, Number, Vector
 from ..caller import AsyncCaller
 from ..core import Core
 from ..delete import delete_matching
@@ -19,6 +20,7 @@ from ..models import (
     Point,
     encode,
     encode_vector,
+    from_numpy,
     omit_none,
     point,
     point_update,
@@ -40,7 +42,7 @@ class AsyncVectors(AsyncCaller):
     async def _write(self, verb: str, **body: Any) -> Any:
         return await self._do(write_request("POST", path("vector", self._name, verb), encode(body)))
 
-    async def create(self, dim: int, metric: str = "cosine", *, exist_ok: bool = False) -> None:
+    async def create(self, dim: Integer, metric: str = "cosine", *, exist_ok: bool = False) -> None:
         """Create the collection, or raise Conflict if it exists.
 
         The metric is cosine, dot or euclidean, whose score is the negative distance. With
@@ -76,13 +78,13 @@ class AsyncVectors(AsyncCaller):
         return int(response["reclaimed_bytes"])
 
     async def add(
-        self, id: str, vector: Iterable[float], meta: Any = None, *, ttl: Optional[TTL] = None
+        self, id: Name, vector: Vector, meta: Any = None, *, ttl: Optional[TTL] = None
     ) -> None:
         """Insert a vector, or raise Conflict if its id exists."""
         await self._write("add", **point(Point(id, vector, meta, ttl)))
 
     async def upsert(
-        self, id: str, vector: Iterable[float], meta: Any = None, *, ttl: Optional[TTL] = None
+        self, id: Name, vector: Vector, meta: Any = None, *, ttl: Optional[TTL] = None
     ) -> None:
         """Insert a vector, or replace the one with the same id. It expires after `ttl`."""
         await self._write("upsert", **point(Point(id, vector, meta, ttl)))
@@ -99,8 +101,8 @@ class AsyncVectors(AsyncCaller):
 
     async def update(
         self,
-        id: str,
-        vector: Optional[Iterable[float]] = None,
+        id: Name,
+        vector: Optional[Vector] = None,
         meta: Any = ...,
         *,
         meta_patch: Any = None,
@@ -112,11 +114,11 @@ class AsyncVectors(AsyncCaller):
         """
         await self._write("update", **point_update(id, vector, meta, meta_patch))
 
-    async def delete(self, id: str) -> None:
+    async def delete(self, id: Name) -> None:
         """Remove a vector, or raise NotFound."""
         await self._write("delete", id=as_name(id))
 
-    async def delete_many(self, ids: Iterable[str]) -> List[Optional[Error]]:
+    async def delete_many(self, ids: Iterable[Name]) -> List[Optional[Error]]:
         """Remove any number of vectors independently. The result is as for `upsert_many`."""
         at = path("vector", self._name, "delete_batch")
         names = map(as_name, ids)
@@ -127,7 +129,7 @@ class AsyncVectors(AsyncCaller):
         at = path("vector", self._name, "delete_matching")
         return await self._run(delete_matching(self._core, self._options, at, filter))
 
-    async def get(self, id: str) -> Point:
+    async def get(self, id: Name) -> Point:
         """Return a vector exactly as it was written, or raise NotFound."""
         return read_point(await self._do(read_request(path("vector", self._name, "get"), id=id)))
 
@@ -145,7 +147,7 @@ class AsyncVectors(AsyncCaller):
         self,
         filter: Optional[Filter] = None,
         *,
-        limit: Optional[int] = None,
+        limit: Optional[Integer] = None,
         with_vector: bool = False,
     ) -> AsyncIterator[Point]:
         """Yield up to `limit` points whose metadata matches a filter, in byte order of their ids.
@@ -155,7 +157,7 @@ class AsyncVectors(AsyncCaller):
         """
         at = path("vector", self._name, "find")
         query = omit_none(filter=_unless_empty(filter), include_vector=with_vector or None)
-        pages = find_pages(self._core, self._options, at, "points", query, limit)
+        pages = find_pages(self._core, self._options, at, "points", query, from_numpy(limit))
         async for page in self._each(pages):
             for data in page:
                 yield read_point(data)
@@ -167,24 +169,24 @@ class AsyncVectors(AsyncCaller):
 
     async def search(
         self,
-        vector: Iterable[float],
-        k: int = 10,
+        vector: Vector,
+        k: Integer = 10,
         *,
         text: Optional[str] = None,
         language: Optional[str] = None,
-        in_: Optional[Mapping[str, float]] = None,
+        in_: Optional[Mapping[str, Number]] = None,
         prefix: bool = False,
         match: Optional[Literal["any", "all"]] = None,
         syntax: Optional[Literal["plain"]] = None,
-        text_weight: Optional[float] = None,
+        text_weight: Optional[Number] = None,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
         with_vector: bool = False,
-        min_score: Optional[float] = None,
+        min_score: Optional[Number] = None,
         exact: bool = False,
-        ef: Optional[int] = None,
+        ef: Optional[Integer] = None,
         group_by: Optional[str] = None,
-        group_limit: Optional[int] = None,
+        group_limit: Optional[Integer] = None,
     ) -> List[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
@@ -217,13 +219,13 @@ class AsyncVectors(AsyncCaller):
 
     async def search_many(
         self,
-        vectors: Iterable[Iterable[float]],
-        k: int = 10,
+        vectors: Iterable[Vector],
+        k: Integer = 10,
         *,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
         with_vector: bool = False,
-        min_score: Optional[float] = None,
+        min_score: Optional[Number] = None,
         exact: bool = False,
     ) -> List[List[Hit]]:
         """Run `search` for each of several vectors, on the same snapshot."""

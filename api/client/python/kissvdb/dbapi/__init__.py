@@ -10,7 +10,7 @@ It shares its exception classes, adapters and converters with sqlite3. docs/PYTH
 differences.
 """
 
-from sqlite3 import (
+from sqlite3.dbapi2 import (
     PARSE_COLNAMES,
     PARSE_DECLTYPES,
     Binary,

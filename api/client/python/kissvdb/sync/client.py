@@ -10,20 +10,19 @@ from dataclasses import replace
 from typing import (
     Any,
     Iterator,
-    BinaryIO,
     Callable,
     Dict,
     Iterable,
     List,
     Mapping,
     Optional,
-    Sequence,
     Union,
 )
 
+from ..arguments import Integer, Name, Number, Writer
 from ..caller import Caller
 from ..core import Core
-from ..credential import check_on_refused
+from ..credential import APIKey, check_on_refused
 from ..errors import Error, new_error
 from ..live import live, live_all
 from ..models import (
@@ -44,6 +43,7 @@ from ..models import (
     View,
     allow_store_time,
     encode,
+    from_numpy,
     milliseconds,
     omit_none,
     put_operation,
@@ -64,6 +64,7 @@ from ..request import (
     MAX_STATEMENT_TIMEOUT,
     Kind,
     Request,
+    as_name,
     get_request,
     item_request,
     path,
@@ -100,12 +101,12 @@ class Client(Caller):
 
     def __init__(
         self,
-        endpoints: Union[str, Sequence[str]],
-        api_key: Union[str, Callable[[], str]] = "",
+        endpoints: Union[str, Iterable[str]],
+        api_key: Optional[APIKey] = "",
         *,
-        timeout: float = 60,
+        timeout: Number = 60,
         tls: Optional[ssl.SSLContext] = None,
-        page_size: int = 100,
+        page_size: Integer = 100,
         wait_for_nodes: bool = False,
         combine: bool = True,
         drafts: bool = True,
@@ -131,13 +132,13 @@ class Client(Caller):
         """
         check_on_refused(on_refused)
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
+        api_key = "" if api_key is None else api_key
         core = Core(BlockingNet(), urls, api_key, tls, wait_for_nodes)
-        page_size = min(page_size, 1000)
         options = Options(
             Session(),
-            timeout,
+            from_numpy(timeout),
             api_key,
-            page_size=page_size,
+            page_size=min(from_numpy(page_size), 1000),
             combine=combine,
             drafts=drafts,
             on_refused=on_refused,
@@ -162,12 +163,12 @@ class Client(Caller):
     def using(
         self,
         *,
-        timeout: Optional[float] = None,
+        timeout: Optional[Number] = None,
         consistency: Optional[str] = None,
-        min_offset: Optional[int] = None,
-        key: Optional[str] = None,
+        min_offset: Optional[Integer] = None,
+        key: Optional[Name] = None,
         node: Optional[str] = None,
-        api_key: Union[str, Callable[[], str]] = _SAME_KEY,
+        api_key: APIKey = _SAME_KEY,
         statement_timeout: Optional[TTL] = None,
         on_refused: Optional[Callable[[str], object]] = None,
     ) -> Client:
@@ -200,7 +201,11 @@ class Client(Caller):
             warnings.warn(message, stacklevel=2)
         only = None if node is None else Endpoint(node)
         changes = omit_none(
-            timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
+            timeout=from_numpy(timeout),
+            consistency=consistency,
+            min_offset=from_numpy(min_offset),
+            key=as_name(key),
+            only=only,
         )
         if on_refused is not None:
             check_on_refused(on_refused)
@@ -215,13 +220,13 @@ class Client(Caller):
             raise TypeError(f"api_key must be a string or a function, not {type(api_key).__name__}")
         return self._with(replace(self._options, **changes) if changes else self._options)
 
-    def session(self, offset: int = 0) -> Client:
+    def session(self, offset: Integer = 0) -> Client:
         """Return a client with its own session offset.
 
         Use it for a part of a program, such as the requests of one user. The session starts at
         `offset`, which may come from a session in another process.
         """
-        return self._with(replace(self._options, session=Session(offset)))
+        return self._with(replace(self._options, session=Session(from_numpy(offset))))
 
     @property
     def offset(self) -> int:
@@ -230,17 +235,17 @@ class Client(Caller):
 
     # Keys
 
-    def get(self, key: str) -> Item:
+    def get(self, key: Name) -> Item:
         """Return the item stored under a key, or raise NotFound."""
         return read_item(self._do(get_request(path("state", key), key)))
 
     def put(
         self,
-        key: str,
+        key: Name,
         value: Any,
         *,
         ttl: Optional[TTL] = None,
-        if_revision: Optional[int] = None,
+        if_revision: Optional[Integer] = None,
         keep_ttl: bool = False,
     ) -> Item:
         """Store a value, which can be anything that the json module accepts.
@@ -270,7 +275,7 @@ class Client(Caller):
 
     def update(
         self,
-        key: str,
+        key: Name,
         change: Callable[[Any], Any],
         *,
         default: Any = None,
@@ -292,11 +297,11 @@ class Client(Caller):
 
     def add(
         self,
-        key: str,
-        by: int = 1,
+        key: Name,
+        by: Integer = 1,
         *,
-        min: Optional[int] = None,
-        max: Optional[int] = None,
+        min: Optional[Integer] = None,
+        max: Optional[Integer] = None,
         ttl: Optional[TTL] = None,
     ) -> Item:
         """Atomically add to a 64-bit integer, and return the sum. An absent key counts as 0.
@@ -307,7 +312,7 @@ class Client(Caller):
         body = encode({"by": by, **omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))})
         return read_item(self._do(write_request("POST", path("state", key, "add"), body)))
 
-    def touch(self, key: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
+    def touch(self, key: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Item:
         """Let a key expire `ttl` seconds from now, or raise NotFound.
 
         The key's value and revision do not change. The returned item has no value.
@@ -315,14 +320,14 @@ class Client(Caller):
         body = encode(put_options(ttl, if_revision))
         return read_item(self._do(write_request("POST", path("state", key, "touch"), body)))
 
-    def delete(self, key: str, *, if_revision: Optional[int] = None) -> bool:
+    def delete(self, key: Name, *, if_revision: Optional[Integer] = None) -> bool:
         """Remove a key, and return whether it existed."""
         at, options = path("state", key), omit_none(if_revision=if_revision)
         request = item_request("DELETE", at, None, options, op="state.delete", key=key)
         response = self._do(request)
         return bool(response["deleted"])
 
-    def list(self, prefix: str = "") -> Iterator[Item]:
+    def list(self, prefix: Name = "") -> Iterator[Item]:
         """Yield the items whose keys start with `prefix`, in byte order of the keys."""
         client = self._with(self._options.keep_user())
         after = None
@@ -338,18 +343,18 @@ class Client(Caller):
 
     # Documents and vectors
 
-    def documents(self, collection: str) -> Documents:
+    def documents(self, collection: Name) -> Documents:
         """Return a collection of documents."""
-        return Documents(self._core, self._options, collection)
+        return Documents(self._core, self._options, as_name(collection))
 
     def document_collections(self) -> Dict[str, int]:
         """Return the number of documents in each collection."""
         response = self._do(read_request("/v1/doc"))
         return {c["collection"]: c["count"] for c in response["collections"]}
 
-    def vectors(self, collection: str) -> Vectors:
+    def vectors(self, collection: Name) -> Vectors:
         """Return a collection of vectors. Call its `create` if it does not exist yet."""
-        return Vectors(self._core, self._options, collection)
+        return Vectors(self._core, self._options, as_name(collection))
 
     def vector_collections(self) -> List[Collection]:
         """Return the collections of vectors, sorted by name."""
@@ -367,13 +372,13 @@ class Client(Caller):
         """
         return Lock(self._core, self._options, name, ttl, timeout)
 
-    def queue(self, name: str, *, max_attempts: Optional[int] = None) -> Queue:
+    def queue(self, name: Name, *, max_attempts: Optional[Integer] = None) -> Queue:
         """Return a queue of jobs, which are the documents of the collection `name`.
 
         A job that has been claimed `max_attempts` times without an `ack` becomes a dead letter: it
         stays in the collection, with the field `failed_at`.
         """
-        return Queue(self._core, self._options, name, max_attempts)
+        return Queue(self._core, self._options, as_name(name), from_numpy(max_attempts))
 
     # SQL
 
@@ -422,7 +427,7 @@ class Client(Caller):
         return self._each(live_all(self._core, self._options, statements))
 
     def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
     ) -> Result:
         """Run a statement that writes.
 
@@ -494,11 +499,11 @@ class Client(Caller):
         after: Offset = 0,
         *,
         cluster: str = "",
-        types: Optional[Sequence[str]] = None,
-        key_prefix: Optional[str] = None,
-        collection: Optional[str] = None,
+        types: Optional[Iterable[str]] = None,
+        key_prefix: Optional[Name] = None,
+        collection: Optional[Name] = None,
         filter: Optional[Filter] = None,
-        tables: Optional[Sequence[str]] = None,
+        tables: Optional[Iterable[str]] = None,
         snapshot: bool = False,
         progress: bool = False,
     ) -> Iterator[Event]:
@@ -521,12 +526,12 @@ class Client(Caller):
     def view(
         self,
         *,
-        types: Optional[Sequence[str]] = None,
-        key_prefix: Optional[str] = None,
-        collection: Optional[str] = None,
+        types: Optional[Iterable[str]] = None,
+        key_prefix: Optional[Name] = None,
+        collection: Optional[Name] = None,
         filter: Optional[Filter] = None,
         sort: Optional[Sort] = None,
-        limit: Optional[int] = None,
+        limit: Optional[Integer] = None,
     ) -> Iterator[View]:
         """Yield the current state of the selected items, and again after each change.
 
@@ -567,7 +572,7 @@ class Client(Caller):
         """Transfer leadership to a member, by default the one with the longest log."""
         self._manage("POST", "/v1/cluster/leader", **omit_none(id=id))
 
-    def backup(self, file: BinaryIO) -> None:
+    def backup(self, file: Writer) -> None:
         """Write a full backup to a file, in the format that `kissvdb restore` reads.
 
         If this raises an error, the data written is not a valid backup.

@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 from typing import Any, Iterator, Callable, List, Literal, Mapping, Optional, Sequence
 
+from ..arguments import Integer, Name, Number
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
@@ -25,6 +26,7 @@ from ..models import (
     Item,
     Sort,
     encode,
+    from_numpy,
     omit_none,
     put_options,
     read_document,
@@ -59,7 +61,7 @@ class Documents(Caller):
         super().__init__(core, options)
         self._name = name
 
-    def get(self, id: str) -> Document:
+    def get(self, id: Name) -> Document:
         """Return a document, or raise NotFound."""
         at = path("doc", self._name, id)
         key = document_key(self._name, id) if USUAL_DOCUMENT.fullmatch(at) else None
@@ -70,11 +72,11 @@ class Documents(Caller):
 
     def put(
         self,
-        id: str,
+        id: Name,
         doc: Any,
         *,
         ttl: Optional[TTL] = None,
-        if_revision: Optional[int] = None,
+        if_revision: Optional[Integer] = None,
         keep_ttl: bool = False,
     ) -> Document:
         """Create or replace a document, which can be anything that the json module accepts.
@@ -92,7 +94,7 @@ class Documents(Caller):
         request = write_request("POST", path("doc", self._name), encode(doc), **put_options(ttl))
         return read_document(self._do(request))
 
-    def touch(self, id: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
+    def touch(self, id: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Item:
         """Let a document expire `ttl` seconds from now. See `Client.touch`."""
         at = path("state", document_key(self._name, id), "touch")
         request = write_request("POST", at, encode(put_options(ttl, if_revision)))
@@ -100,7 +102,7 @@ class Documents(Caller):
 
     def update(
         self,
-        id: str,
+        id: Name,
         change: Callable[[Any], Any],
         *,
         default: Any = None,
@@ -119,7 +121,9 @@ class Documents(Caller):
         response, _ = self._run(work)
         return read_document(response)
 
-    def patch(self, id: str, patch: Any, *, if_revision: Optional[int] = None) -> Document:
+    def patch(
+        self, id: Name, patch: Any, *, if_revision: Optional[Integer] = None
+    ) -> Document:
         """Apply a JSON merge patch to a document, or raise NotFound.
 
         None removes a field, and nested objects are merged.
@@ -129,7 +133,7 @@ class Documents(Caller):
             self._do(write_request("PATCH", at, encode(patch), if_revision=if_revision))
         )
 
-    def delete(self, id: str, *, if_revision: Optional[int] = None) -> bool:
+    def delete(self, id: Name, *, if_revision: Optional[Integer] = None) -> bool:
         """Remove a document, and return whether it existed."""
         at, options = path("doc", self._name, id), omit_none(if_revision=if_revision)
         request = item_request(
@@ -144,7 +148,7 @@ class Documents(Caller):
         *,
         sort: Optional[Sort] = None,
         fields: Optional[Sequence[str]] = None,
-        limit: Optional[int] = None,
+        limit: Optional[Integer] = None,
     ) -> Iterator[Document]:
         """Yield the documents that match a filter, in byte order of their ids unless sorted.
 
@@ -155,7 +159,7 @@ class Documents(Caller):
         """
         at = path("doc", self._name, "find")
         query = omit_none(filter=filter, sort=sort, fields=fields)
-        pages = find_pages(self._core, self._options, at, "documents", query, limit)
+        pages = find_pages(self._core, self._options, at, "documents", query, from_numpy(limit))
         for page in self._each(pages):
             for document in page:
                 yield read_document(document)
@@ -165,15 +169,15 @@ class Documents(Caller):
         text: str = "",
         *,
         language: Optional[str] = None,
-        in_: Optional[Mapping[str, float]] = None,
+        in_: Optional[Mapping[str, Number]] = None,
         prefix: bool = False,
         match: Optional[Literal["any", "all"]] = None,
         syntax: Optional[Literal["plain"]] = None,
         sort: Optional[Sort] = None,
         filter: Optional[Filter] = None,
         fields: Optional[Sequence[str]] = None,
-        limit: Optional[int] = None,
-        offset: Optional[int] = None,
+        limit: Optional[Integer] = None,
+        offset: Optional[Integer] = None,
         facets: Optional[Sequence[str]] = None,
         highlight: bool = False,
     ) -> SearchResult:
@@ -217,9 +221,9 @@ class Documents(Caller):
         unset: Optional[Sequence[str]] = None,
         add: Optional[Mapping[str, Any]] = None,
         sort: Optional[Sort] = None,
-        limit: int = 1,
+        limit: Integer = 1,
         upsert: bool = False,
-        expect_documents: Optional[int] = None,
+        expect_documents: Optional[Integer] = None,
     ) -> List[Document]:
         """Atomically change the first `limit` matching documents, and return the new versions.
 
@@ -260,8 +264,8 @@ class Documents(Caller):
         text: str,
         *,
         filter: Optional[Filter] = None,
-        limit: int = 5,
-        per_document: int = 1,
+        limit: Integer = 5,
+        per_document: Integer = 1,
         fields: Optional[Sequence[str]] = None,
         language: Optional[str] = None,
     ) -> Answer:
@@ -288,9 +292,9 @@ class Documents(Caller):
         fields: Sequence[str],
         *,
         filter_fields: Optional[Sequence[str]] = None,
-        dimensions: Optional[int] = None,
-        passage_bytes: Optional[int] = None,
-        max_passages: Optional[int] = None,
+        dimensions: Optional[Integer] = None,
+        passage_bytes: Optional[Integer] = None,
+        max_passages: Optional[Integer] = None,
         passage_prefix: Optional[str] = None,
         question_prefix: Optional[str] = None,
         title_field: Optional[str] = None,
@@ -318,14 +322,15 @@ class Documents(Caller):
         """Return the collection's setting and its progress, or raise NotFound."""
         return read_status(self._send_embed(read_request(path("embed", self._name))))
 
-    def wait_for_embedding(self, timeout: Optional[float] = None) -> EmbeddingStatus:
+    def wait_for_embedding(self, timeout: Optional[Number] = None) -> EmbeddingStatus:
         """Wait until no switch is pending, and all earlier changes are embedded or set aside.
 
         An outage of the provider does not end the wait, but a held switch raises Conflict with the
         code `switch_held`. After `timeout` seconds, the result is a status that is not `ready`.
         """
         request = read_request(path("embed", self._name))
-        return self._run(wait_until_ready(self._core, self._options, request, timeout))
+        work = wait_until_ready(self._core, self._options, request, from_numpy(timeout))
+        return self._run(work)
 
     def retry_embedding(self) -> EmbeddingStatus:
         """Queue the passages and documents that were set aside again."""

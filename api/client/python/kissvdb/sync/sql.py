@@ -6,6 +6,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import Any, Iterator, Mapping, Optional
 
+from ..arguments import Integer
 from ..caller import Caller
 from ..core import Core
 from ..models import Params, Result, Rows, read_result, read_rows, statement
@@ -25,7 +26,7 @@ class SQLTransaction(Caller):
         return read_rows(self._run(self._statements.query(statement(sql, params))))
 
     def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
     ) -> Result:
         """Run a statement that writes. If it is refused, the transaction stays open."""
         body = statement(sql, params, expect_rows)

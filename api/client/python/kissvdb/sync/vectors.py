@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, Iterator, Iterable, List, Literal, Mapping, Optional
 
 from ..batch import write_batch
+from ..arguments import Integer, Name, Number, Vector
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
@@ -20,6 +21,7 @@ from ..models import (
     Point,
     encode,
     encode_vector,
+    from_numpy,
     omit_none,
     point,
     point_update,
@@ -41,7 +43,7 @@ class Vectors(Caller):
     def _write(self, verb: str, **body: Any) -> Any:
         return self._do(write_request("POST", path("vector", self._name, verb), encode(body)))
 
-    def create(self, dim: int, metric: str = "cosine", *, exist_ok: bool = False) -> None:
+    def create(self, dim: Integer, metric: str = "cosine", *, exist_ok: bool = False) -> None:
         """Create the collection, or raise Conflict if it exists.
 
         The metric is cosine, dot or euclidean, whose score is the negative distance. With
@@ -77,13 +79,13 @@ class Vectors(Caller):
         return int(response["reclaimed_bytes"])
 
     def add(
-        self, id: str, vector: Iterable[float], meta: Any = None, *, ttl: Optional[TTL] = None
+        self, id: Name, vector: Vector, meta: Any = None, *, ttl: Optional[TTL] = None
     ) -> None:
         """Insert a vector, or raise Conflict if its id exists."""
         self._write("add", **point(Point(id, vector, meta, ttl)))
 
     def upsert(
-        self, id: str, vector: Iterable[float], meta: Any = None, *, ttl: Optional[TTL] = None
+        self, id: Name, vector: Vector, meta: Any = None, *, ttl: Optional[TTL] = None
     ) -> None:
         """Insert a vector, or replace the one with the same id. It expires after `ttl`."""
         self._write("upsert", **point(Point(id, vector, meta, ttl)))
@@ -100,8 +102,8 @@ class Vectors(Caller):
 
     def update(
         self,
-        id: str,
-        vector: Optional[Iterable[float]] = None,
+        id: Name,
+        vector: Optional[Vector] = None,
         meta: Any = ...,
         *,
         meta_patch: Any = None,
@@ -113,11 +115,11 @@ class Vectors(Caller):
         """
         self._write("update", **point_update(id, vector, meta, meta_patch))
 
-    def delete(self, id: str) -> None:
+    def delete(self, id: Name) -> None:
         """Remove a vector, or raise NotFound."""
         self._write("delete", id=as_name(id))
 
-    def delete_many(self, ids: Iterable[str]) -> List[Optional[Error]]:
+    def delete_many(self, ids: Iterable[Name]) -> List[Optional[Error]]:
         """Remove any number of vectors independently. The result is as for `upsert_many`."""
         at = path("vector", self._name, "delete_batch")
         names = map(as_name, ids)
@@ -128,7 +130,7 @@ class Vectors(Caller):
         at = path("vector", self._name, "delete_matching")
         return self._run(delete_matching(self._core, self._options, at, filter))
 
-    def get(self, id: str) -> Point:
+    def get(self, id: Name) -> Point:
         """Return a vector exactly as it was written, or raise NotFound."""
         return read_point(self._do(read_request(path("vector", self._name, "get"), id=id)))
 
@@ -146,7 +148,7 @@ class Vectors(Caller):
         self,
         filter: Optional[Filter] = None,
         *,
-        limit: Optional[int] = None,
+        limit: Optional[Integer] = None,
         with_vector: bool = False,
     ) -> Iterator[Point]:
         """Yield up to `limit` points whose metadata matches a filter, in byte order of their ids.
@@ -156,7 +158,7 @@ class Vectors(Caller):
         """
         at = path("vector", self._name, "find")
         query = omit_none(filter=_unless_empty(filter), include_vector=with_vector or None)
-        pages = find_pages(self._core, self._options, at, "points", query, limit)
+        pages = find_pages(self._core, self._options, at, "points", query, from_numpy(limit))
         for page in self._each(pages):
             for data in page:
                 yield read_point(data)
@@ -168,24 +170,24 @@ class Vectors(Caller):
 
     def search(
         self,
-        vector: Iterable[float],
-        k: int = 10,
+        vector: Vector,
+        k: Integer = 10,
         *,
         text: Optional[str] = None,
         language: Optional[str] = None,
-        in_: Optional[Mapping[str, float]] = None,
+        in_: Optional[Mapping[str, Number]] = None,
         prefix: bool = False,
         match: Optional[Literal["any", "all"]] = None,
         syntax: Optional[Literal["plain"]] = None,
-        text_weight: Optional[float] = None,
+        text_weight: Optional[Number] = None,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
         with_vector: bool = False,
-        min_score: Optional[float] = None,
+        min_score: Optional[Number] = None,
         exact: bool = False,
-        ef: Optional[int] = None,
+        ef: Optional[Integer] = None,
         group_by: Optional[str] = None,
-        group_limit: Optional[int] = None,
+        group_limit: Optional[Integer] = None,
     ) -> List[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
@@ -218,13 +220,13 @@ class Vectors(Caller):
 
     def search_many(
         self,
-        vectors: Iterable[Iterable[float]],
-        k: int = 10,
+        vectors: Iterable[Vector],
+        k: Integer = 10,
         *,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
         with_vector: bool = False,
-        min_score: Optional[float] = None,
+        min_score: Optional[Number] = None,
         exact: bool = False,
     ) -> List[List[Hit]]:
         """Run `search` for each of several vectors, on the same snapshot."""
