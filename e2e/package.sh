@@ -61,7 +61,7 @@ tar -C "$work" -xf "$work"/release/*-linux-amd64.tar.gz
 
 if command -v npm >/dev/null; then
   npm install --offline --silent --prefix "$work/app" "$work"/release/*-js.tgz
-  (cd "$work/app" && node --input-type=module -e 'import { KissVDB } from "kissvdb"') || fail "the npm package does not load"
+  (cd "$work/app" && node --input-type=module -e 'import "kissvdb"; import "kissvdb/libsql"') || fail "the npm package does not load"
 fi
 
 mv "$work"/release/*.deb "$work/system/kissvdb.deb"

@@ -10,10 +10,11 @@ import (
 // TestClientsHaveTheVersion checks that the client packages have the same version as the program.
 func TestClientsHaveTheVersion(t *testing.T) {
 	for file, line := range map[string]string{
-		"js/package.json":       `"version": "` + version + `"`,
-		"python/pyproject.toml": `version = "` + version + `"`,
+		"package.json":                     `"version": "` + version + `"`,
+		"api/client/js/package.json":       `"version": "` + version + `"`,
+		"api/client/python/pyproject.toml": `version = "` + version + `"`,
 	} {
-		text, err := os.ReadFile("../../api/client/" + file)
+		text, err := os.ReadFile("../../" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
