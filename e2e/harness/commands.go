@@ -3,6 +3,8 @@ package harness
 import (
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -16,6 +18,14 @@ func Output(t testing.TB, cmd *exec.Cmd) string {
 		t.Fatal(err)
 	}
 	return string(out)
+}
+
+// MatchesOutput reports whether the output of commands is what the manual shows for them. White space is ignored, and
+// "..." in shown matches any text.
+func MatchesOutput(output, shown string) bool {
+	squeeze := func(text string) string { return strings.Join(strings.Fields(text), "") }
+	pattern := strings.ReplaceAll(regexp.QuoteMeta(squeeze(shown)), `\.\.\.`, ".*")
+	return regexp.MustCompile("^" + pattern + "$").MatchString(squeeze(output))
 }
 
 // Certificates creates one certificate for all three nodes, and returns the flags that make a node use it.

@@ -117,6 +117,7 @@ var floorPlan = map[string][]string{
 	"e2e/thirdparty/models":     {},
 	"e2e/thirdparty/orms":       {},
 	"e2e/thirdparty/packages":   {},
+	"e2e/thirdparty/recipes":    {},
 	"e2e/upgrade":               {},
 	"e2e/web":                   {},
 
@@ -335,6 +336,7 @@ var testImports = map[string][]string{
 	},
 	"e2e/thirdparty/orms":     {"e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/thirdparty/packages": {"e2e/harness", "e2e/thirdparty"},
+	"e2e/thirdparty/recipes":  {"e2e/harness", "e2e/thirdparty", "internal/ports"},
 	"e2e/upgrade": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
 		"e2e/harness/wan", "fsm/record", "internal/task",

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"unicode"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
@@ -69,9 +68,9 @@ func TestManual(t *testing.T) {
 	t.Parallel()
 	for _, page := range manualPages(t) {
 		text := harness.ReadFile(t, page)
-		if !hasExamples(text) || strings.HasSuffix(page, ".es.md") {
+		if !hasExamples(text) || strings.HasSuffix(page, ".es.md") || page == "docs/LIBRARIES.md" {
 			// Skip the page. A translation need not be run, because it has the same code blocks as its
-			// original.
+			// original. The recipes for libraries are run by e2e/thirdparty/recipes.
 			continue
 		}
 		t.Run(page, func(t *testing.T) {
@@ -278,8 +277,7 @@ func (w *walkthrough) start(block string) {
 	w.nodes.WaitReady()
 }
 
-// try runs commands until their output matches want, in which "..." matches any text and
-// white space is ignored. If want is empty, they must succeed.
+// try runs commands until their output matches want. If want is empty, they must succeed.
 func (w *walkthrough) try(commands, want string) {
 	w.t.Helper()
 	shell := exec.Command("bash", "-euo", "pipefail", "-c", w.addresses.Replace(commands))
@@ -297,18 +295,17 @@ func (w *walkthrough) try(commands, want string) {
 		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
 	}()
 
-	pattern := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(squeeze(want)), `\.\.\.`, ".*") + "$")
 	clienttest.WaitFor(w.t, "the output of "+commands, func() error {
 		select {
 		case err := <-ended:
 			ended <- err
-			if got := printed.String(); err != nil || want != "" && !pattern.MatchString(squeeze(got)) || want == "" && strings.Contains(got, `"error":`) {
+			if got := printed.String(); err != nil || want != "" && !harness.MatchesOutput(got, want) || want == "" && strings.Contains(got, `"error":`) {
 				w.t.Fatalf("%s\nprints (%v)\n%s\nthe page has\n%s", commands, err, got, want)
 			}
 			return nil
 		default:
 		}
-		if want == "" || !pattern.MatchString(squeeze(printed.String())) {
+		if want == "" || !harness.MatchesOutput(printed.String(), want) {
 			return fmt.Errorf("it has printed\n%s\nthe page has\n%s", printed, want)
 		}
 		return nil
@@ -332,15 +329,6 @@ func (w *walkthrough) browse(html string) func(text string) {
 			return nil
 		})
 	}
-}
-
-func squeeze(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsSpace(r) {
-			return -1
-		}
-		return r
-	}, text)
 }
 
 // transcript is what a shell has printed so far.
