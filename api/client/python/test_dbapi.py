@@ -348,7 +348,7 @@ class DBAPITest(unittest.TestCase):
 
     def test_drafts_are_sent_again(self):
         answers = []
-        while not answers or not self.db._session.transaction._journal._drafts:
+        while not answers or not self.db._session.transaction.statements._journal._drafts:
             sql = "INSERT INTO parent (v) VALUES (random()) RETURNING *"
             answers += self.db.execute(sql).fetchall()
         nodes = self.db._session._statements._core.nodes
@@ -360,7 +360,7 @@ class DBAPITest(unittest.TestCase):
     def test_commit_by_the_id_is_whole_or_refused(self) -> None:
         def commit(connection: dbapi.Connection) -> None:
             connection.execute(INSERT, [1])
-            body = {"transaction": connection._session.transaction._id}
+            body = {"transaction": connection._session.transaction.statements._id}
             with Client(URL) as client:
                 follower = next(m for m in client.cluster().members if m.url != URL)
                 client.using(node=follower.url).call("POST", "/v1/sql/commit", body)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from asyncio import CancelledError
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any, Dict, Iterator, Mapping, Optional
@@ -29,6 +30,7 @@ class Statements:
 
     def __init__(self, core: Core, options: Options, **members: str) -> None:
         self.busy_timeout: Optional[float] = None  #: how many seconds to wait for the write lock
+        self.net = core.net
         self._core, self._options = core, options
         self._members = {"rows": "arrays", **members}  # the fields added to every statement
 
@@ -164,12 +166,20 @@ class TransactionStatements(Statements):
             raise
 
     async def rollback(self) -> None:
-        """Roll back. It does not fail, because a transaction that is abandoned times out."""
+        """Roll back. It does not fail, because a transaction that is abandoned times out.
+
+        If the call is canceled, the rollback continues in the background.
+        """
         timeout = min(max(self._options.timeout, MIN_ROLLBACK_TIMEOUT), ROLLBACK_TIMEOUT)
         options = replace(self._options, timeout=timeout)
-        with suppress(Error):
-            request = _write_request("rollback", {"transaction": self._id})
-            await Call(self._core, options, request).read()
+        request = _write_request("rollback", {"transaction": self._id})
+        try:
+            with suppress(Error):
+                await Call(self._core, options, request).read()
+        except CancelledError:
+            if not self._core.closed:
+                self.net.spawn(self.rollback())
+            raise
 
 
 def _write_request(route: str, body: Mapping[str, Any]) -> Request:

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import sqlite3
 import ssl
-import threading
 import weakref
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, Callable, Iterable, Iterator, Optional, Sequence, Union
 
 from .. import errors
+from ..credential import APIKey
 from ..models import TTL
 from ..sql import Statements
 from ..sync.client import Client
 from .cursor import Cursor, RowFactory
 from .functions import Functions
+from .runner import Runner
 from .session import LEGACY_TRANSACTION_CONTROL, Session
 from .values import translate
 
@@ -33,6 +34,8 @@ class Connection:
     InternalError = sqlite3.InternalError
     ProgrammingError = sqlite3.ProgrammingError
     NotSupportedError = sqlite3.NotSupportedError
+
+    _runner_class = Runner
 
     def __init__(
         self,
@@ -72,8 +75,8 @@ class Connection:
             raise ValueError("timeout limits a whole statement, so it must be positive")
         if busy_timeout is not None and busy_timeout < 0:
             raise ValueError("busy_timeout is a number of milliseconds, and cannot be negative")
-        shared = isinstance(endpoints, Client)
-        client = endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
+        client = self._client_for(endpoints, api_key, tls)
+        shared = client is endpoints
         client = client.using(timeout=timeout, consistency=consistency, on_refused=on_refused)
         if statement_timeout is not None:
             client = client.using(statement_timeout=statement_timeout / 1000)
@@ -85,14 +88,18 @@ class Connection:
         statements = Statements(client._core, options, infinity="numbers")
         statements.busy_timeout = None if busy_timeout is None else busy_timeout / 1000
         self._options, self._statements = options, statements
-        self._session = Session(statements, transaction_timeout)
+        self._runner = self._runner_class()
+        self._session = Session(statements, self._runner, transaction_timeout)
         self._functions = Functions()
-        self._lock = threading.RLock()
         self._closed = False
         self._release = None if shared else client.close
         if not shared:
             weakref.finalize(self, client._core.close_pool)
         self.isolation_level, self.autocommit = isolation_level, autocommit
+
+    def _client_for(self, endpoints: Any, api_key: APIKey, tls: Optional[ssl.SSLContext]) -> Any:
+        """Return the given client or a new one, of the kind whose requests the runner can run."""
+        return endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
 
     def _check(self) -> None:
         if self._closed:
@@ -100,8 +107,8 @@ class Connection:
 
     @contextmanager
     def _use(self) -> Iterator[Session]:
-        """Yield the session to one thread at a time, and translate its errors."""
-        with self._lock:
+        """Yield the session to one caller at a time, and translate its errors."""
+        with self._runner.turn():
             self._check()
             self._session.calls += 1
             try:
@@ -184,7 +191,7 @@ class Connection:
 
     def close(self) -> None:
         """Roll back, and close the connection."""
-        with self._lock:
+        with self._runner.turn():
             self._closed = True
             self._session.rollback()
             if self._release:

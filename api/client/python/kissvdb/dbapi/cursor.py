@@ -20,7 +20,8 @@ from typing import (
 
 from ..models import encode
 from .parse import parse, split
-from .session import LEGACY_TRANSACTION_CONTROL, Body, Session
+from .session import LEGACY_TRANSACTION_CONTROL, Session
+from .transaction import Body
 from .values import bind, column_name, convert, converter
 
 if TYPE_CHECKING:

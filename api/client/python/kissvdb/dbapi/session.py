@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
-import threading
 from contextlib import contextmanager, suppress
-from typing import Any, Dict, Iterable, Iterator, List, Optional
+from typing import Iterable, Iterator, List, Optional
 
-from ..errors import Conflict, Error, InvalidRequest, Unavailable, new_error
+from ..errors import Conflict, Error, InvalidRequest
 from ..models import TTL
-from ..sql import Statements, TransactionStatements
-from ..transport import run
+from ..sql import Statements
 from .control import Control, parse_control
-from .keeper import keep_alive
 from .parse import Statement, all_tokens
 from .pragma import is_ignored, is_on
 from .rebuild import Rebuilds
-
-Body = Dict[str, Any]  # the JSON body of a request or response
+from .runner import Runner
+from .transaction import Body, Transaction
 
 LEGACY_TRANSACTION_CONTROL = -1
 
@@ -28,20 +25,18 @@ _STORED = {"USER_VERSION", "APPLICATION_ID"}
 class Session:
     """Runs statements as an SQLite connection would. It does not translate client errors."""
 
-    def __init__(self, statements: Statements, transaction_timeout: Optional[TTL]) -> None:
+    def __init__(self, statements: Statements, runner: Runner, timeout: Optional[TTL]) -> None:
         self.isolation_level: Optional[str] = ""
         self.autocommit = LEGACY_TRANSACTION_CONTROL
-        self.transaction: Optional[TransactionStatements] = None
+        self.transaction: Optional[Transaction] = None
         self.last_rowid = 0
         self.total_changes = 0
         self.calls = 0  #: the number of calls in progress on the connection
-        self._stop_pings = threading.Event()
-        self._statements, self._timeout = statements, transaction_timeout
+        self._statements, self._runner, self._timeout = statements, runner, timeout
         # The stack of savepoints. It is tracked only if a SAVEPOINT began the transaction.
         self._savepoints: List[str] = []
         self._foreign_keys: Optional[bool] = None  # None until the program sets the pragma
         self._defer_foreign_keys = False
-        self._pragmas: Dict[str, bool] = {}  # the pragma values in effect in this transaction
         self._rebuilds = Rebuilds()
 
     # Transactions
@@ -49,14 +44,12 @@ class Session:
     def begin(self, mode: str) -> None:
         if self.transaction:
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
-        try:
-            self.transaction = run(self._statements.begin(mode, self._timeout))
-        except Unavailable as error:
-            if error.code not in ("timeout", "overloaded"):
-                raise
-            raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
-        self._stop_pings = keep_alive(self.transaction, self._timeout, lambda: self.calls > 0)
-        self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
+        self.transaction = self._new_transaction(mode)
+
+    def _new_transaction(self, mode: str) -> Transaction:
+        return Transaction(
+            self._statements, self._runner, mode, self._timeout, lambda: self.calls > 0
+        )
 
     def begin_implicitly(self, statement: Statement) -> None:
         """Begin a transaction if sqlite3 would run the statement in one."""
@@ -69,17 +62,16 @@ class Session:
     def commit(self) -> None:
         """Commit. After a failure, keep the transaction, so later statements do not commit."""
         if self.transaction:
-            run(self.transaction.commit())
+            self.transaction.commit()
             self._ended()
 
     def rollback(self) -> None:
         if self.transaction:
             transaction = self.transaction
             self._ended()
-            run(transaction.rollback())
+            transaction.rollback()
 
     def _ended(self) -> None:
-        self._stop_pings.set()
         self.transaction, self._savepoints, self._defer_foreign_keys = None, [], False
 
     def _control(self, control: Control) -> None:
@@ -100,7 +92,7 @@ class Session:
         if not self.transaction:
             raise sqlite3.OperationalError(f"no such savepoint: {name}")
         try:
-            run(self.transaction.execute(body))
+            self.transaction.execute(body)
         except BaseException:
             if outermost:
                 self.rollback()
@@ -157,7 +149,9 @@ class Session:
 
     def _read(self, statement: Statement, body: Body) -> Body:
         try:
-            return run((self.transaction or self._statements).query(body))
+            if self.transaction:
+                return self.transaction.query(body)
+            return self._runner.run(self._statements.query(body))
         except Error as error:
             if statement.verb != "WITH" or error.sqlite_code != "SQLITE_READONLY":
                 raise
@@ -206,24 +200,21 @@ class Session:
             if not self._rebuilds.excuses(statement, error, keys_off):
                 raise
         with self._atomically() as transaction:
-            run(transaction.execute({"sql": "PRAGMA foreign_keys=UNCHECKED"}))
-            return dict(run(transaction.execute(body)))
+            transaction.execute({"sql": "PRAGMA foreign_keys=UNCHECKED"})
+            return transaction.execute(body)
 
     def _write(self, body: Body, guarded: bool = False) -> Body:
         """Send a write under the pragmas of the connection, or if guarded, without foreign keys."""
         enforce = self._foreign_keys is not False and not guarded
         if enforce and not self.transaction:
-            return dict(run(self._statements.execute(body)))
-        pragmas = {"foreign_keys": enforce, "defer_foreign_keys": self._defer_foreign_keys}
+            return dict(self._runner.run(self._statements.execute(body)))
+        defer = self._defer_foreign_keys
         with self._atomically() as transaction:
-            for name, on in pragmas.items():
-                if self._pragmas[name] != on:
-                    run(transaction.execute({"sql": f"PRAGMA {name}={on:d}"}))
-                    self._pragmas[name] = on
-            return dict(run(transaction.execute(body)))
+            transaction.set_pragmas(foreign_keys=enforce, defer_foreign_keys=defer)
+            return transaction.execute(body)
 
     @contextmanager
-    def _atomically(self) -> Iterator[TransactionStatements]:
+    def _atomically(self) -> Iterator[Transaction]:
         """Yield the open transaction, or one that lasts for the block."""
         if self.transaction:
             yield self.transaction
@@ -252,7 +243,7 @@ class Session:
         elif name == "DEFER_FOREIGN_KEYS":
             self._defer_foreign_keys = on
         elif name == "JOURNAL_MODE":
-            return run(self._statements.query({"sql": "PRAGMA journal_mode"}))
+            return self._runner.run(self._statements.query({"sql": "PRAGMA journal_mode"}))
         elif name in _STORED and value:
             self.begin_implicitly(statement)
             self._write(body)
@@ -271,8 +262,9 @@ class Session:
 
     def _busy_timeout(self, value: str) -> Body:
         if value:  # As in SQLite, anything but a positive number means 0.
-            for statements in filter(None, (self._statements, self.transaction)):
-                statements.busy_timeout = int(value) / 1000 if value.isdecimal() else 0
+            self._statements.busy_timeout = int(value) / 1000 if value.isdecimal() else 0
+            if self.transaction:
+                self.transaction.statements.busy_timeout = self._statements.busy_timeout
         timeout = round(self._statements.lock_wait() * 1000)
         return {"columns": ["timeout"], "types": [None], "rows": [[timeout]]}
 

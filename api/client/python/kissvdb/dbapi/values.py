@@ -104,7 +104,7 @@ def translate(error: Error) -> sqlite3.Error:
     if error.code == "payload_too_large":
         name = "SQLITE_TOOBIG"
     if error.code == "transaction_ended":
-        message += "; call rollback(). transaction_timeout sets how long one may be idle"
+        message += "; call rollback()"
     name = name or "SQLITE_ERROR"
     translated = _CLASSES.get(name.split("_")[1], sqlite3.OperationalError)(message)
     # The sqlite3 module defines the numeric codes only in Python 3.11 and later.

@@ -1,6 +1,8 @@
 """The SQLAlchemy dialect: SQLite's, over `kissvdb.dbapi`.
 
     create_engine("kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917&tls=true")
+
+`create_async_engine` takes the same URLs.
 """
 
 from __future__ import annotations
@@ -14,8 +16,8 @@ from typing import Any, Callable, Dict, List, Optional, Tuple
 from sqlalchemy import exc, util
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
 
-from . import dbapi
-from .sync.client import Client
+from .. import dbapi
+from ..sync.client import Client
 
 DEFAULT_PORT = 9917
 RESERVED_TABLE = "_kissvdb"  # an internal table that nodes of version 0.3 do not hide
@@ -78,15 +80,24 @@ class Dialect(SQLiteDialect):
     statement_compiler = Compiler
     execution_ctx_cls = ExecutionContext
 
+    _client_class: Callable[..., Any] = Client
+    _connection_class = dbapi.Connection
+
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self._clients: Dict[Tuple[Any, ...], Client] = {}
+        self._clients: Dict[Tuple[Any, ...], Any] = {}
 
     @classmethod
     def import_dbapi(cls) -> ModuleType:
         return dbapi
 
     dbapi = import_dbapi  # the name of this method before SQLAlchemy 2
+
+    @classmethod
+    def get_async_dialect_cls(cls, url: Any) -> type:
+        from .aio import AsyncDialect  # Only that module needs SQLAlchemy 2 and greenlet.
+
+        return AsyncDialect
 
     def create_connect_args(self, url: Any) -> Tuple[List[Any], Dict[str, Any]]:
         query = dict(url.query)
@@ -109,9 +120,9 @@ class Dialect(SQLiteDialect):
         """Return a connection. An engine's connections share a client, which knows all nodes."""
         key = (*endpoints, api_key, tls)
         if key not in self._clients:
-            client = self._clients.setdefault(key, Client(endpoints, api_key, tls=tls))
+            client = self._clients.setdefault(key, self._client_class(endpoints, api_key, tls=tls))
             weakref.finalize(self, client._core.close_pool)
-        return dbapi.connect(self._clients[key], **options)
+        return self._connection_class(self._clients[key], **options)
 
     def _get_server_version_info(self, connection: Any) -> Tuple[int, ...]:
         version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()

@@ -1,0 +1,117 @@
+"""The open transaction of a connection."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from typing import Any, Callable, Coroutine, Dict, Optional, TypeVar
+
+from ..errors import Error, Unavailable, new_error
+from ..models import TTL, seconds
+from ..process import CannotStart
+from ..sql import Statements
+from .runner import Runner
+
+T = TypeVar("T")
+
+Body = Dict[str, Any]  # the JSON body of a request or response
+
+DEFAULT_TIMEOUT = 5.0  # the nodes' default idle timeout of a transaction
+PINGS_PER_TIMEOUT = 8
+
+# A write that fails with one of these codes has exceeded a limit, which ends its transaction.
+_LIMITS = {"SQLITE_FULL", "SQLITE_INTERRUPT", "SQLITE_NOMEM", "SQLITE_TOOBIG"}
+
+
+class Transaction:
+    """Keeps a transaction open while its connection is busy, and explains why it has ended."""
+
+    def __init__(
+        self,
+        statements: Statements,
+        runner: Runner,
+        mode: str,
+        timeout: Optional[TTL],
+        busy: Callable[[], bool],
+    ) -> None:
+        """Begin a transaction, which is pinged whenever `busy` returns true."""
+        try:
+            self.statements = runner.run(statements.begin(mode, timeout))
+        except Unavailable as error:
+            if error.code not in ("timeout", "overloaded"):
+                raise
+            raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
+        self.mode = mode
+        self.used = False  #: whether a request has been sent since the begin
+        self._runner = runner
+        self._timeout = DEFAULT_TIMEOUT if timeout is None else seconds(timeout)
+        self._began = self._active = time.monotonic()
+        self._refusal = ""  # the error of the last request, which may have ended the transaction
+        self._cause = ""  # why the transaction has ended, once that is certain
+        self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
+        self._ended = statements.net.signal()
+        with suppress(CannotStart):  # Even without pings, each statement restarts the timeout.
+            statements.net.spawn(self._keep_alive(busy))
+
+    async def _keep_alive(self, busy: Callable[[], bool]) -> None:
+        while not await self._ended.wait(self._timeout / PINGS_PER_TIMEOUT):
+            if self._is_too_old():
+                return
+            if busy():
+                await self.statements.ping()
+
+    def _is_too_old(self) -> bool:
+        return time.monotonic() - self._began >= self.statements.lifetime()
+
+    def query(self, body: Body) -> Body:
+        return self._send(self.statements.query(body))
+
+    def execute(self, body: Body) -> Body:
+        try:
+            return dict(self._send(self.statements.execute(body)))
+        except Error as error:
+            if error.sqlite_code in _LIMITS:
+                self._cause = f"an earlier statement has rolled it back: {error.message}"
+            raise
+
+    def set_pragmas(self, **pragmas: bool) -> None:
+        """Send the pragmas whose values differ from those in effect."""
+        for name, on in pragmas.items():
+            if self._pragmas[name] != on:
+                self.execute({"sql": f"PRAGMA {name}={on:d}"})
+                self._pragmas[name] = on
+
+    def commit(self) -> None:
+        try:
+            self._send(self.statements.commit())
+        except Error as error:
+            if error.code == "sqlite_error":
+                self._cause = self._cause or f"its commit was refused: {error.message}"
+            raise
+        self._ended.set()
+
+    def rollback(self) -> None:
+        self._ended.set()
+        self._runner.run(self.statements.rollback())
+
+    def _send(self, request: Coroutine[Any, Any, T]) -> T:
+        idle = time.monotonic() - self._active
+        refusal, self._refusal, self.used = self._refusal, "", True
+        try:
+            return self._runner.run(request)
+        except Error as error:
+            if error.code != "transaction_ended":
+                self._refusal = error.message
+                raise
+            self._cause = self._cause or self._explain(error, idle, refusal)
+            raise new_error(error.code, f"the transaction is not open: {self._cause}") from error
+        finally:
+            self._active = time.monotonic()
+
+    def _explain(self, ended: Error, idle: float, refusal: str) -> str:
+        """Return why the transaction has ended, which the nodes do not remember."""
+        if idle >= self._timeout:
+            return f"it was idle for longer than transaction_timeout, {self._timeout:g} s"
+        if refusal:
+            return f"it has ended after this error: {refusal}"
+        return ended.message.removeprefix("the transaction is not open: ")

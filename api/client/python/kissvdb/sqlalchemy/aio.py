@@ -1,0 +1,113 @@
+"""The dialect of `create_async_engine`.
+
+SQLAlchemy calls a driver in a greenlet, from which `await_only` hands a coroutine to the calling
+task. The blocking driver therefore runs unchanged on the asyncio client, without threads.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import contextmanager, suppress
+from types import ModuleType
+from typing import Any, Callable, Coroutine, Iterator, Optional, TypeVar
+
+from greenlet import getcurrent
+from sqlalchemy import exc, pool
+from sqlalchemy.util import await_only, greenlet_spawn
+
+from .. import dbapi
+from ..aio.client import AsyncClient
+from ..dbapi.runner import Runner
+from . import Dialect, ExecutionContext
+
+T = TypeVar("T")
+
+
+class TaskRunner(Runner):
+    """Suspends the calling task instead of blocking its thread."""
+
+    def __init__(self) -> None:
+        #: The event loop of the last call. A pooled connection can outlive its loop.
+        self.loop: Optional[asyncio.AbstractEventLoop] = None
+        self._owner: object = None  # the greenlet whose turn it is
+
+    def run(self, work: Coroutine[Any, Any, T]) -> T:
+        result: T = await_only(work)
+        return result
+
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        if self._owner is getcurrent():
+            yield
+            return
+        self.run(self._acquire())
+        self._owner = getcurrent()
+        try:
+            yield
+        finally:
+            self._owner = None
+            self._mutex.release()
+
+    async def _acquire(self) -> None:
+        if self.loop is not asyncio.get_running_loop():
+            self.loop, self._mutex = asyncio.get_running_loop(), asyncio.Lock()
+        await self._mutex.acquire()
+
+
+class Cursor(dbapi.Cursor):
+    async def _async_soft_close(self) -> None:
+        """Do nothing, because the rows are in memory. SQLAlchemy requires this method."""
+
+
+class Connection(dbapi.Connection):
+    """A connection whose methods must be called in one of SQLAlchemy's greenlets."""
+
+    _runner: TaskRunner
+    _runner_class = TaskRunner
+
+    def _client_for(self, endpoints: Any, api_key: Any, tls: Any) -> Any:
+        return endpoints  # The dialect passes its client.
+
+    def cursor(self, factory: Callable[[Any], dbapi.Cursor] = Cursor) -> dbapi.Cursor:
+        return super().cursor(factory)
+
+    def terminate(self) -> None:
+        """Close the connection, even for a canceled task or for the garbage collector."""
+        try:
+            self._runner.run(self._close_shielded())
+        except exc.MissingGreenlet:
+            if self._runner.loop:
+                with suppress(RuntimeError):  # Without its loop, the transaction times out.
+                    self._runner.loop.call_soon_threadsafe(self._close_later)
+
+    async def _close_shielded(self) -> None:
+        await self._statements.net.start(greenlet_spawn(self.close)).result()
+
+    def _close_later(self) -> None:
+        self._statements.net.spawn(greenlet_spawn(self.close))
+
+
+class AsyncExecutionContext(ExecutionContext):
+    def create_server_side_cursor(self) -> Any:
+        return self.create_default_cursor()  # `stream` reads the rows that the cursor holds.
+
+
+class AsyncDialect(Dialect):
+    """The dialect of kissvdb:// URLs for asyncio."""
+
+    is_async = True
+    has_terminate = True
+    supports_statement_cache = True
+    supports_server_side_cursors = True
+    poolclass = pool.AsyncAdaptedQueuePool
+    execution_ctx_cls = AsyncExecutionContext
+
+    _client_class = AsyncClient
+    _connection_class = Connection
+
+    @classmethod
+    def import_dbapi(cls) -> ModuleType:
+        return dbapi  # SQLAlchemy warns if a dialect inherits this method.
+
+    def do_terminate(self, connection: Connection) -> None:
+        connection.terminate()
