@@ -20,7 +20,7 @@ from typing import (
     Union,
 )
 
-from .transport import IOTimeout, Transport
+from .transport import RECEIVE_SIZE, IOTimeout, Transport
 
 T = TypeVar("T")
 
@@ -35,10 +35,10 @@ class UnexpectedEOF(ConnectionError):
 
 
 def number(text: Union[str, bytes], base: int = 10) -> int:
-    try:
-        return int(text, base)
-    except ValueError:
-        raise ConnectionError(f"the answer is not HTTP: {text!r}") from None
+    with suppress(ValueError):
+        if (value := int(text, base)) >= 0:
+            return value
+    raise ConnectionError(f"the answer is not HTTP: {text!r}")
 
 
 class Watchdog(Protocol):
@@ -59,31 +59,45 @@ class Response:
         self.status = status
         self.headers = headers  #: the headers, with names in lower case
         self.resent = False  #: whether the request was first sent on a connection that broke
+        self._chunked = headers.get("transfer-encoding", "").lower() == "chunked"
+        # The unread bytes of the body or of the current chunk, or None if no size is known.
+        self._left: Optional[int] = None
+        if not self._chunked and "content-length" in headers:
+            self._left = number(headers["content-length"])
 
     async def parts(self) -> AsyncGenerator[bytes, None]:
         """Yield the body as it arrives."""
-        connection = self.connection
-        if self.headers.get("transfer-encoding", "").lower() == "chunked":
-            while True:
-                size = number((await connection.line()).split(b";")[0], 16)
-                async for part in connection.exactly(size):
-                    yield part
-                while await connection.line():
-                    pass  # the last chunk may have trailers
-                if size == 0:
-                    break
-        elif "content-length" in self.headers:
-            async for part in connection.exactly(number(self.headers["content-length"])):
-                yield part
-        else:
-            async for part in connection.rest():
-                yield part
-            return
-        connection.idle = self.headers.get("connection", "").lower() != "close"
+        while part := await self._next_part():
+            yield part
 
     async def read(self) -> bytes:
-        """Return the whole body."""
-        return b"".join([part async for part in self.parts()])
+        """Return the whole body. It uses no generator, so it works while an event loop ends."""
+        parts = []
+        while part := await self._next_part():
+            parts.append(part)
+        return b"".join(parts)
+
+    async def _next_part(self) -> bytes:
+        """Return the next bytes of the body, or none at its end."""
+        if self._chunked and not self._left:
+            await self._start_chunk()
+        if self._left is None:
+            with suppress(UnexpectedEOF):  # The body ends with the connection.
+                return await self.connection.take(RECEIVE_SIZE)
+            return b""
+        if not self._left:
+            self.connection.idle = self.headers.get("connection", "").lower() != "close"
+            return b""
+        part = await self.connection.take(self._left)
+        self._left -= len(part)
+        return part
+
+    async def _start_chunk(self) -> None:
+        if self._left == 0:
+            await self.connection.line()  # the end of the previous chunk
+        self._left = number((await self.connection.line()).split(b";")[0], 16)
+        while not self._left and await self.connection.line():
+            pass  # The last chunk may have trailers.
 
 
 async def whole_lines(parts: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
@@ -143,26 +157,13 @@ class Connection:
                 raise ConnectionError("the head of the answer is too long")
             self._buffer += await self._receive()
 
-    async def exactly(self, size: int) -> AsyncGenerator[bytes, None]:
-        """Yield the next `size` bytes."""
-        while size > 0:
-            if not self._buffer:
-                self._buffer += await self._receive()
-            part = bytes(self._buffer[:size])
-            del self._buffer[:size]
-            size -= len(part)
-            yield part
-
-    async def rest(self) -> AsyncGenerator[bytes, None]:
-        """Yield all bytes up to the end of the connection."""
-        if self._buffer:
-            yield bytes(self._buffer)
-        while True:
-            try:
-                part = await self._receive()
-            except UnexpectedEOF:
-                return
-            yield part
+    async def take(self, limit: int) -> bytes:
+        """Return the next bytes: at least one, and at most `limit`."""
+        if not self._buffer:
+            self._buffer += await self._receive()
+        part = bytes(self._buffer[:limit])
+        del self._buffer[:limit]
+        return part
 
     async def _receive(self) -> bytes:
         part = await self._watched(self.transport.receive)

@@ -12,7 +12,19 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from itertools import chain
-from typing import Any, Dict, Iterable, List, Mapping, NamedTuple, Optional, Sequence, Tuple, Union
+from typing import (
+    Any,
+    Dict,
+    Iterable,
+    Iterator,
+    List,
+    Mapping,
+    NamedTuple,
+    Optional,
+    Sequence,
+    Tuple,
+    Union,
+)
 from uuid import UUID, uuid4
 
 from .arguments import Integer, Name, Number, Vector, narrows_fields
@@ -393,6 +405,8 @@ def param(value: Any) -> Any:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"blob": b64encode(value).decode()}
     if isinstance(value, datetime):
+        if value != value:  # pandas.NaT marks a missing time.
+            return None
         return value.isoformat(" ")  # This format sorts correctly against CURRENT_TIMESTAMP.
     if isinstance(value, (date, time)):
         return value.isoformat()
@@ -406,15 +420,21 @@ def read_blob(data: Dict[str, Any]) -> Any:
     return b64decode(data["blob"]) if "blob" in data else data
 
 
+def split_lines(lines: bytes, size: int) -> Iterator[bytes]:
+    """Yield parts of about `size` bytes that consist of whole lines."""
+    start = 0
+    while start < len(lines):
+        end = lines.find(b"\n", start + size) + 1 or len(lines)
+        yield lines[start:end]
+        start = end
+
+
 def parse_lines(lines: bytes, decoder: json.JSONDecoder) -> List[Any]:
     """Parse lines of JSON as the elements of arrays, which is faster than one by one."""
     values: List[Any] = []
-    start = 0
-    while start < len(lines):
-        end = lines.find(b"\n", start + PARSE_SIZE) + 1 or len(lines)
-        elements = lines[start:end].rstrip().replace(b"\n", b",")
+    for part in split_lines(lines, PARSE_SIZE):
+        elements = part.rstrip().replace(b"\n", b",")
         values += decoder.decode(f"[{elements.decode()}]")
-        start = end
     return values
 
 

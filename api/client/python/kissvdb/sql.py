@@ -6,13 +6,13 @@ import json
 from asyncio import CancelledError
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import Any, Dict, Iterator, Mapping, Optional
+from typing import Any, Awaitable, Callable, Dict, Iterator, List, Mapping, Optional
 
 from .call import Call, new_key
 from .core import Core
 from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .journal import DRAFTS_MARK, Journal
-from .models import TTL, encode, milliseconds, omit_none, parse_lines, read_blob
+from .models import TTL, encode, milliseconds, omit_none, parse_lines, read_blob, split_lines
 from .options import Options
 from .process import CannotStart
 from .request import TRANSACTION_LIFETIME, Request, SQLCall, read_request, write_request
@@ -23,6 +23,7 @@ MIN_ROLLBACK_TIMEOUT = 1.0  # A rollback gets this long even if the client's tim
 BEGIN_GRACE = 5.0
 # How often a query is attempted if nodes interrupt its response, for example to shut down.
 STREAM_ATTEMPTS = 3
+PARSE_TURN = 1 << 18  # Other tasks may run each time that this many bytes of rows are parsed.
 
 
 class Statements:
@@ -54,13 +55,22 @@ class Statements:
         request = replace(request, headers={"Accept": "application/x-ndjson"})
         for _ in range(STREAM_ATTEMPTS):
             lines = await self._send(request, self._options)
-            head, *rows = parse_lines(lines, json.JSONDecoder(object_hook=read_blob))
+            head, *rows = await self._parse(lines)
             if not rows or isinstance(rows[-1], list):
                 return {**head, "rows": rows}
             error = new_error(rows[-1]["error"], rows[-1]["message"], rows[-1].get("sqlite_code"))
             if error.code != "overloaded":
                 break
         raise error
+
+    async def _parse(self, lines: bytes) -> List[Any]:
+        decoder = json.JSONDecoder(object_hook=read_blob)
+        values: List[Any] = []
+        for part in split_lines(lines, PARSE_TURN):
+            if values:
+                await self.net.sleep(0)
+            values += parse_lines(part, decoder)
+        return values
 
     async def execute(self, body: Mapping[str, Any]) -> Any:
         """Return the decoded response to a write."""
@@ -170,16 +180,17 @@ class TransactionStatements(Statements):
 
         If the call is canceled, the rollback continues in the background.
         """
-        timeout = min(max(self._options.timeout, MIN_ROLLBACK_TIMEOUT), ROLLBACK_TIMEOUT)
-        options = replace(self._options, timeout=timeout)
-        request = _write_request("rollback", {"transaction": self._id})
         try:
-            with suppress(Error):
-                await Call(self._core, options, request).read()
+            await self._send_rollback(min(self._options.timeout, ROLLBACK_TIMEOUT))
         except CancelledError:
-            if not self._core.closed:
-                self.net.spawn(self.rollback())
+            _clean_up(self._core, self._send_rollback, ROLLBACK_TIMEOUT)
             raise
+
+    async def _send_rollback(self, timeout: float) -> None:
+        options = replace(self._options, timeout=max(timeout, MIN_ROLLBACK_TIMEOUT))
+        with suppress(Error):
+            request = _write_request("rollback", {"transaction": self._id})
+            await Call(self._core, options, request).read()
 
 
 def _write_request(route: str, body: Mapping[str, Any]) -> Request:
@@ -207,13 +218,32 @@ def _abandon(begin: Call) -> None:
     Releasing the write lock requires the transaction id, so the begin request is repeated with the
     same idempotency key to obtain it.
     """
-    call = begin.repetition(BEGIN_GRACE)
 
-    async def roll_back() -> None:
+    async def roll_back(wait: float) -> None:
+        call = begin.repetition(max(wait, MIN_ROLLBACK_TIMEOUT))
+        if not wait:
+            call.request = replace(call.request, sql=SQLCall(busy_timeout=0))
         with suppress(Error, ValueError):
             id = json.loads(await call.read())["transaction"]
             options = replace(call.options, key="")
-            await TransactionStatements(call.core, options, transaction=id).rollback()
+            transaction = TransactionStatements(call.core, options, transaction=id)
+            await transaction._send_rollback(wait)
+
+    _clean_up(begin.core, roll_back, BEGIN_GRACE)
+
+
+def _clean_up(core: Core, release: Callable[[float], Awaitable[None]], wait: float) -> None:
+    """Release the write lock in the background, with a function that may wait some seconds.
+
+    If the event loop ends meanwhile, the function runs once more, without time to wait.
+    """
+
+    async def job() -> None:
+        try:
+            await release(wait)
+        except CancelledError:
+            await release(0)
+            raise
 
     with suppress(CannotStart):  # The transaction is left to its timeout.
-        call.core.net.spawn(roll_back())
+        core.net.spawn(job())

@@ -32,6 +32,7 @@ from typing import (
 )
 
 from .process import CannotStart, start_thread
+from .scope import Scopes, call_in
 
 T = TypeVar("T")
 R = TypeVar("R", covariant=True)
@@ -329,8 +330,8 @@ class AsyncTransport:
         self.close()
 
     def close(self) -> None:
-        if not self._loop.is_closed():
-            self._writer.transport.abort()  # close() would keep sending an abandoned request.
+        # Unlike `abort`, the transport's `close` would keep sending an abandoned request.
+        call_in(self._loop, self._writer.transport.abort)
 
 
 class AsyncSignal:
@@ -377,7 +378,7 @@ class AsyncJob(Generic[T]):
 
 class AsyncNet:
     def __init__(self) -> None:
-        self._jobs: Set[asyncio.Task[None]] = set()
+        self._scopes = Scopes()
 
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
@@ -385,7 +386,9 @@ class AsyncNet:
         async def open() -> Transport:
             name = host if tls else None
             streams = await asyncio.open_connection(host, port, ssl=tls, server_hostname=name)
-            return AsyncTransport(*streams)
+            transport = AsyncTransport(*streams)
+            self._scopes.current().transports.add(transport)
+            return transport
 
         return await with_timeout(timeout, open(), lambda transport: transport.close())
 
@@ -399,9 +402,7 @@ class AsyncNet:
         return asyncio.Lock()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(job)
-        self._jobs.add(task)  # the loop keeps only weak references to tasks
-        task.add_done_callback(self._jobs.discard)
+        self._scopes.current().spawn(job)
 
     def start(self, work: Coroutine[Any, Any, T]) -> Job[T]:
         return AsyncJob(work)
@@ -410,5 +411,4 @@ class AsyncNet:
         return asyncio.get_running_loop()
 
     def close(self) -> None:
-        for task in self._jobs:
-            task.cancel()
+        self._scopes.cancel_jobs()

@@ -18,9 +18,14 @@ from sqlalchemy.util import await_only, greenlet_spawn
 from .. import dbapi
 from ..aio.client import AsyncClient
 from ..dbapi.runner import Runner
+from ..scope import call_in
+from ..transport import with_timeout
 from . import Dialect, ExecutionContext
 
 T = TypeVar("T")
+
+# How long a canceled task waits for its rollback, which then continues in the background.
+TERMINATE_WAIT = 1.0
 
 
 class TaskRunner(Runner):
@@ -55,6 +60,10 @@ class TaskRunner(Runner):
 
 
 class Cursor(dbapi.Cursor):
+    """Holds all rows of a result, even for `stream`, which therefore outlasts a node's failure."""
+
+    server_side = False  #: whether the cursor serves a streamed result
+
     async def _async_soft_close(self) -> None:
         """Do nothing, because the rows are in memory. SQLAlchemy requires this method."""
 
@@ -77,11 +86,12 @@ class Connection(dbapi.Connection):
             self._runner.run(self._close_shielded())
         except exc.MissingGreenlet:
             if self._runner.loop:
-                with suppress(RuntimeError):  # Without its loop, the transaction times out.
-                    self._runner.loop.call_soon_threadsafe(self._close_later)
+                call_in(self._runner.loop, self._close_later)
 
     async def _close_shielded(self) -> None:
-        await self._statements.net.start(greenlet_spawn(self.close)).result()
+        closing = self._statements.net.start(greenlet_spawn(self.close))
+        with suppress(TimeoutError):
+            await with_timeout(TERMINATE_WAIT, closing.result())
 
     def _close_later(self) -> None:
         self._statements.net.spawn(greenlet_spawn(self.close))
@@ -89,7 +99,9 @@ class Connection(dbapi.Connection):
 
 class AsyncExecutionContext(ExecutionContext):
     def create_server_side_cursor(self) -> Any:
-        return self.create_default_cursor()  # `stream` reads the rows that the cursor holds.
+        cursor = self.create_default_cursor()
+        cursor.server_side = True
+        return cursor
 
 
 class AsyncDialect(Dialect):
