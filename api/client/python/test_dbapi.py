@@ -281,6 +281,50 @@ class DBAPITest(unittest.TestCase):
         self.db.rollback()
         self.assertEqual(self.db.execute(ALL).fetchall(), [])
 
+    def test_large_value_fails_only_its_statement(self):
+        limit = 2 << 20
+        self.db.execute(INSERT, [1])
+        for value in ("x" * (limit + 1), "é" * (limit // 2 + 1), bytes(limit + 1)):
+            for sql in (INSERT, "SELECT ?"):
+                self.assertRaisesRegex(dbapi.DataError, "too big", self.db.execute, sql, [value])
+        self.assertRaises(dbapi.DataError, self.db.executemany, INSERT, [[2], [value], [3]])
+        lengths = self.db.execute("SELECT length(?), length(?)", ["x" * limit, bytes(limit)])
+        self.assertEqual(lengths.fetchall(), [(limit, limit)])
+        self.db.commit()
+        self.assertEqual(self.db.execute(ALL).fetchall(), [(1, 1), (2, 2)])
+
+    def test_large_row_fails_only_the_first_statement(self):
+        zeros = "INSERT INTO parent (v) VALUES (zeroblob(?))"
+        self.assertRaises(dbapi.DataError, self.db.executemany, zeros, [[1], [3_000_000]])
+        self.db.commit()
+        self.db.execute("BEGIN IMMEDIATE")
+        self.assertRaises(dbapi.DataError, self.db.execute, zeros, [3_000_000])
+        self.assertRaises(dbapi.DataError, self.db.execute, "SELECT zeroblob(3000000) || ''")
+        self.db.execute(zeros, [2])
+        self.db.execute("ROLLBACK")
+        self.assertEqual(self.db.execute(ALL).fetchall(), [(1, bytes(1))])
+
+    def test_ended_transaction_names_its_cause(self):
+        for step, cause in [
+            ("INSERT INTO parent (v) VALUES (zeroblob(3000000))", "too big"),
+            ("INSERT OR ROLLBACK INTO parent (v) VALUES (1)", "UNIQUE constraint failed"),
+        ]:
+            self.db.execute(INSERT, [1])
+            self.assertRaisesRegex(dbapi.DatabaseError, cause, self.db.execute, step)
+            for later in (ALL, "DELETE FROM parent", "COMMIT", "COMMIT"):
+                with self.assertRaisesRegex(dbapi.OperationalError, cause) as ended:
+                    self.db.execute(later)
+                self.assertNotIn("time", str(ended.exception))
+            # The commit has reported the loss, so the connection works even without a rollback.
+            self.assertEqual(self.db.execute(ALL).fetchall(), [])
+
+    def test_idle_transaction_names_its_timeout(self):
+        idle = self.connect(transaction_timeout=0.5)
+        idle.execute("BEGIN IMMEDIATE")
+        self.db.execute(INSERT, [1])  # This waits until the other transaction has timed out.
+        self.db.commit()
+        self.assertRaisesRegex(dbapi.OperationalError, "transaction_timeout", idle.commit)
+
     def test_arguments_of_sqlite3_that_mean_something_else(self):
         self.assertRaises(ValueError, dbapi.connect, "app.db")
         self.assertRaises(TypeError, dbapi.connect, URL, 5.0)

@@ -42,6 +42,7 @@ class Session:
     # Transactions
 
     def begin(self, mode: str) -> None:
+        self._discard_lost()
         if self.transaction:
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
         self.transaction = self._new_transaction(mode)
@@ -53,6 +54,7 @@ class Session:
 
     def begin_implicitly(self, statement: Statement) -> None:
         """Begin a transaction if sqlite3 would run the statement in one."""
+        self._discard_lost()
         legacy = self.autocommit == LEGACY_TRANSACTION_CONTROL
         wanted = statement.is_dml and self.isolation_level is not None
         if not self.transaction and (wanted if legacy else not self.autocommit):
@@ -70,6 +72,27 @@ class Session:
             transaction = self.transaction
             self._ended()
             transaction.rollback()
+
+    def _discard_lost(self) -> None:
+        """Let a statement start afresh, if a commit has told the program that its writes are lost.
+
+        Programs for sqlite3 need no rollback at this point, so some never send one.
+        """
+        if self.transaction and self.transaction.lost:
+            self.rollback()
+
+    @contextmanager
+    def _outlasting_size_limit(self) -> Iterator[None]:
+        """Begin again if the first statement of a transaction ends it by being too large."""
+        fresh = self.transaction if self.transaction and not self.transaction.used else None
+        try:
+            yield
+        except Error as error:
+            if fresh and error.sqlite_code == "SQLITE_TOOBIG":
+                fresh.rollback()
+                with suppress(Error):  # Later statements then report the end of the transaction.
+                    self.transaction = self._new_transaction(fresh.mode)
+            raise
 
     def _ended(self) -> None:
         self.transaction, self._savepoints, self._defer_foreign_keys = None, [], False
@@ -150,7 +173,8 @@ class Session:
     def _read(self, statement: Statement, body: Body) -> Body:
         try:
             if self.transaction:
-                return self.transaction.query(body)
+                with self._outlasting_size_limit():
+                    return self.transaction.query(body)
             return self._runner.run(self._statements.query(body))
         except Error as error:
             if statement.verb != "WITH" or error.sqlite_code != "SQLITE_READONLY":
@@ -209,7 +233,7 @@ class Session:
         if enforce and not self.transaction:
             return dict(self._runner.run(self._statements.execute(body)))
         defer = self._defer_foreign_keys
-        with self._atomically() as transaction:
+        with self._outlasting_size_limit(), self._atomically() as transaction:
             transaction.set_pragmas(foreign_keys=enforce, defer_foreign_keys=defer)
             return transaction.execute(body)
 
@@ -228,6 +252,7 @@ class Session:
             self.rollback()
 
     def _pragma(self, statement: Statement, body: Body) -> Body:
+        self._discard_lost()
         name, value = statement.pragma()
         on = is_on(value)
         if name == "LEGACY_ALTER_TABLE" and value:

@@ -19,7 +19,7 @@ Body = Dict[str, Any]  # the JSON body of a request or response
 DEFAULT_TIMEOUT = 5.0  # the nodes' default idle timeout of a transaction
 PINGS_PER_TIMEOUT = 8
 
-# A write that fails with one of these codes has exceeded a limit, which ends its transaction.
+# The codes of the limits on time, memory and size. Exceeding one can end a transaction.
 _LIMITS = {"SQLITE_FULL", "SQLITE_INTERRUPT", "SQLITE_NOMEM", "SQLITE_TOOBIG"}
 
 
@@ -43,11 +43,12 @@ class Transaction:
             raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
         self.mode = mode
         self.used = False  #: whether a request has been sent since the begin
+        self.lost = False  #: whether a commit has reported that the transaction had ended
         self._runner = runner
         self._timeout = DEFAULT_TIMEOUT if timeout is None else seconds(timeout)
         self._began = self._active = time.monotonic()
-        self._refusal = ""  # the error of the last request, which may have ended the transaction
-        self._cause = ""  # why the transaction has ended, once that is certain
+        self._refusal: Optional[Error] = None  # the error of the last request, if it has failed
+        self._cause = ""  # why the transaction has ended, once a node has reported the end
         self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
         self._ended = statements.net.signal()
         with suppress(CannotStart):  # Even without pings, each statement restarts the timeout.
@@ -67,12 +68,7 @@ class Transaction:
         return self._send(self.statements.query(body))
 
     def execute(self, body: Body) -> Body:
-        try:
-            return dict(self._send(self.statements.execute(body)))
-        except Error as error:
-            if error.sqlite_code in _LIMITS:
-                self._cause = f"an earlier statement has rolled it back: {error.message}"
-            raise
+        return dict(self._send(self.statements.execute(body)))
 
     def set_pragmas(self, **pragmas: bool) -> None:
         """Send the pragmas whose values differ from those in effect."""
@@ -85,8 +81,7 @@ class Transaction:
         try:
             self._send(self.statements.commit())
         except Error as error:
-            if error.code == "sqlite_error":
-                self._cause = self._cause or f"its commit was refused: {error.message}"
+            self.lost = error.code == "transaction_ended"
             raise
         self._ended.set()
 
@@ -96,22 +91,24 @@ class Transaction:
 
     def _send(self, request: Coroutine[Any, Any, T]) -> T:
         idle = time.monotonic() - self._active
-        refusal, self._refusal, self.used = self._refusal, "", True
+        refusal, self._refusal, self.used = self._refusal, None, True
         try:
             return self._runner.run(request)
         except Error as error:
             if error.code != "transaction_ended":
-                self._refusal = error.message
+                self._refusal = error
                 raise
             self._cause = self._cause or self._explain(error, idle, refusal)
             raise new_error(error.code, f"the transaction is not open: {self._cause}") from error
         finally:
             self._active = time.monotonic()
 
-    def _explain(self, ended: Error, idle: float, refusal: str) -> str:
+    def _explain(self, ended: Error, idle: float, refusal: Optional[Error]) -> str:
         """Return why the transaction has ended, which the nodes do not remember."""
+        if refusal and (refusal.sqlite_code in _LIMITS or idle < self._timeout):
+            return f"it has ended after this error: {refusal.message}"
         if idle >= self._timeout:
             return f"it was idle for longer than transaction_timeout, {self._timeout:g} s"
-        if refusal:
-            return f"it has ended after this error: {refusal}"
+        if self._is_too_old():
+            return f"it has lasted longer than {self.statements.lifetime():g} s"
         return ended.message.removeprefix("the transaction is not open: ")

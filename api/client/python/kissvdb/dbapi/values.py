@@ -10,11 +10,13 @@ from decimal import Decimal
 from typing import Any, Callable, Dict, List, Mapping, Optional, Type
 from uuid import UUID
 
-from ..errors import Error
+from ..errors import Error, new_error
 from ..models import param
 from .parse import Statement
 
 Converter = Callable[[bytes], Any]
+
+MAX_VALUE_BYTES = 2 << 20  # the nodes' limit on a text or blob
 
 _INFINITY = Decimal("9e999")  # JSON has no infinity, so use SQLite's notation.
 
@@ -66,14 +68,26 @@ def _adapt(value: Any, position: int) -> Any:
         raise OverflowError("Python int too large to convert to SQLite INTEGER")
     if isinstance(value, float) and not math.isfinite(value):
         return None if math.isnan(value) else _INFINITY if value > 0 else -_INFINITY
-    if value is None or isinstance(value, (int, float, str, time, Decimal, UUID)):
+    if value is None or isinstance(value, (int, float, time, Decimal, UUID)):
         return param(value)
     try:
-        return param(memoryview(value))
+        value = value if isinstance(value, str) else memoryview(value)
     except TypeError:
         raise sqlite3.ProgrammingError(
             f"Error binding parameter {position}: type '{type(value).__name__}' is not supported"
         ) from None
+    # A node would refuse the value too, but would end the transaction.
+    if size_of(value) > MAX_VALUE_BYTES:
+        excess = f"parameter {position} has {size_of(value)} bytes, and the limit is 2 MiB"
+        raise new_error("sqlite_error", f"string or blob too big: {excess}", "SQLITE_TOOBIG")
+    return param(value)
+
+
+def size_of(value: object) -> int:
+    """Return the number of bytes of a text or blob, or 0 for any other value."""
+    if isinstance(value, str):
+        return len(value if value.isascii() else value.encode(errors="surrogatepass"))
+    return memoryview(value).nbytes if isinstance(value, (bytes, bytearray, memoryview)) else 0
 
 
 def column_name(column: str, detect_types: int) -> str:
