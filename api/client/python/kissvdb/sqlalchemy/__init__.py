@@ -10,19 +10,23 @@ from __future__ import annotations
 import re
 import ssl
 import weakref
+from importlib import metadata
 from types import ModuleType
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from sqlalchemy import exc, util
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
+from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
 
 from .. import dbapi
 from ..sync.client import Client
+from .pages import page_size
 
 DEFAULT_PORT = 9917
 RESERVED_TABLE = "_kissvdb"  # an internal table that nodes of version 0.3 do not hide
 
 _USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917"
+_PAGE_SIZE = "insertmanyvalues_page_size"
 
 # The parameters of a URL that are arguments of connect.
 _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
@@ -32,15 +36,16 @@ _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
     "statement_timeout": int,
     "consistency": str,
     "drafts": util.asbool,
+    "detect_types": int,
     "check_same_thread": util.asbool,
 }
 
-# Maps each isolation level to its value of Connection.autocommit.
+# Maps each isolation level to its values of Connection.autocommit and Connection.isolation_level.
 _LEVELS = {
-    "READ COMMITTED": dbapi.LEGACY_TRANSACTION_CONTROL,
-    "READ UNCOMMITTED": dbapi.LEGACY_TRANSACTION_CONTROL,
-    "SERIALIZABLE": False,
-    "AUTOCOMMIT": True,
+    "READ COMMITTED": (dbapi.LEGACY_TRANSACTION_CONTROL, "IMMEDIATE"),
+    "READ UNCOMMITTED": (dbapi.LEGACY_TRANSACTION_CONTROL, "IMMEDIATE"),
+    "SERIALIZABLE": (False, "IMMEDIATE"),
+    "AUTOCOMMIT": (dbapi.LEGACY_TRANSACTION_CONTROL, None),
 }
 
 
@@ -59,11 +64,25 @@ class Compiler(SQLiteCompiler):
 
 
 class ExecutionContext(SQLiteExecutionContext):
-    """Begins a transaction before a statement that needs the write lock."""
+    """Prepares a statement: takes the write lock if it needs that, and sizes its batches."""
+
+    execution_options: Any
 
     def pre_exec(self) -> None:
+        self._lock()
+        self._limit_batches()
+
+    def _limit_batches(self) -> None:
+        style = getattr(self, "execute_style", None)  # SQLAlchemy 1.4 has no such batches.
+        if style is None or style.name != "INSERTMANYVALUES":
+            return
+        wanted = self.execution_options.get(_PAGE_SIZE, self.dialect.insertmanyvalues_page_size)
+        size = page_size(self.parameters, wanted, self.dialect.insertmanyvalues_max_parameters)
+        self.execution_options = self.execution_options.union({_PAGE_SIZE: size})
+
+    def _lock(self) -> None:
         connection = self.cursor.connection
-        implicit = connection.autocommit is not True and connection.isolation_level is not None
+        implicit = not self.dialect.detect_autocommit_setting(connection)
         if getattr(self.compiled, "locks", False) and implicit and not connection.in_transaction:
             connection.execute("BEGIN IMMEDIATE")
 
@@ -77,6 +96,8 @@ class Dialect(SQLiteDialect):
     driver = "kissvdb"
     supports_statement_cache = True
     description_encoding = None
+    returns_native_bytes = True
+    colspecs = SQLiteDialect_pysqlite.colspecs  # These types obey native_datetime.
     statement_compiler = Compiler
     execution_ctx_cls = ExecutionContext
 
@@ -128,6 +149,9 @@ class Dialect(SQLiteDialect):
         version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()
         return tuple(map(int, version.split(".")))
 
+    def retrieve_dbapi_version(self, dbapi: ModuleType) -> Any:
+        return util.parse_version_string(metadata.version("kissvdb"))
+
     def do_ping(self, connection: Any) -> bool:
         return True  # A connection is not tied to a socket or node, so it cannot go stale.
 
@@ -137,22 +161,29 @@ class Dialect(SQLiteDialect):
     def do_commit(self, connection: Any) -> None:
         try:
             connection.commit()
-        finally:
+        except Exception:  # After an interruption, SQLAlchemy closes the connection.
             connection.rollback()  # SQLAlchemy assumes that a failed commit ends the transaction.
+            raise
+
+    def detect_autocommit_setting(self, connection: Any) -> bool:
+        if connection.autocommit == dbapi.LEGACY_TRANSACTION_CONTROL:
+            return connection.isolation_level is None
+        return bool(connection.autocommit)
 
     def get_isolation_level_values(self, connection: Any) -> List[str]:
         return list(_LEVELS)
 
     def get_isolation_level(self, connection: Any) -> str:
-        return next(name for name, value in _LEVELS.items() if value == connection.autocommit)
+        if self.detect_autocommit_setting(connection):
+            return "AUTOCOMMIT"
+        return "READ COMMITTED" if connection.autocommit else "SERIALIZABLE"
 
     def set_isolation_level(self, connection: Any, level: str) -> None:
         level = level.replace("_", " ")
         if level not in _LEVELS:
             raise exc.ArgumentError(f"isolation_level is {level!r}; known are {', '.join(_LEVELS)}")
         connection = getattr(connection, "dbapi_connection", connection)
-        connection.autocommit = _LEVELS[level]
-        connection.isolation_level = "IMMEDIATE"
+        connection.autocommit, connection.isolation_level = _LEVELS[level]
 
     def get_schema_names(self, connection: Any, **options: Any) -> List[str]:
         return ["main"]
