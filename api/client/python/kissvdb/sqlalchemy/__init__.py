@@ -107,6 +107,8 @@ class Dialect(SQLiteDialect):
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
         self._clients: Dict[Tuple[Any, ...], Any] = {}
+        # The connections at READ UNCOMMITTED, which differs from READ COMMITTED only in its name.
+        self._uncommitted: weakref.WeakSet[Any] = weakref.WeakSet()
 
     @classmethod
     def import_dbapi(cls) -> ModuleType:
@@ -176,14 +178,20 @@ class Dialect(SQLiteDialect):
     def get_isolation_level(self, connection: Any) -> str:
         if self.detect_autocommit_setting(connection):
             return "AUTOCOMMIT"
-        return "READ COMMITTED" if connection.autocommit else "SERIALIZABLE"
+        if not connection.autocommit:
+            return "SERIALIZABLE"
+        return "READ UNCOMMITTED" if _unwrap(connection) in self._uncommitted else "READ COMMITTED"
 
     def set_isolation_level(self, connection: Any, level: str) -> None:
         level = level.replace("_", " ")
         if level not in _LEVELS:
             raise exc.ArgumentError(f"isolation_level is {level!r}; known are {', '.join(_LEVELS)}")
-        connection = getattr(connection, "dbapi_connection", connection)
+        connection = _unwrap(connection)
         connection.autocommit, connection.isolation_level = _LEVELS[level]
+        if level == "READ UNCOMMITTED":
+            self._uncommitted.add(connection)
+        else:
+            self._uncommitted.discard(connection)
 
     def get_schema_names(self, connection: Any, **options: Any) -> List[str]:
         return ["main"]
@@ -191,6 +199,11 @@ class Dialect(SQLiteDialect):
     def get_table_names(self, connection: Any, *args: Any, **options: Any) -> List[str]:
         names = super().get_table_names(connection, *args, **options)
         return [name for name in names if name != RESERVED_TABLE]
+
+
+def _unwrap(connection: Any) -> Any:
+    """Return the driver's connection, which SQLAlchemy may pass within a proxy of its pool."""
+    return getattr(connection, "dbapi_connection", connection)
 
 
 def _parse_host(text: str) -> str:
