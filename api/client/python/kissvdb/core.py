@@ -154,6 +154,10 @@ class Core(ForkSafe):
         runs after them may still make calls.
         """
         self._max_idle = 0
+        self.close_idle()
+
+    def close_idle(self) -> None:
+        """Close the idle connections."""
         # Iterate over a copy, because discovery may change the pool from another thread.
         for idle in list(self._idle.values()):
             while idle:

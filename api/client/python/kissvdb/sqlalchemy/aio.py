@@ -7,9 +7,11 @@ task. The blocking driver therefore runs unchanged on the asyncio client, withou
 from __future__ import annotations
 
 import asyncio
+import sys
 from contextlib import contextmanager, suppress
 from types import ModuleType
 from typing import Any, Callable, Coroutine, Iterator, Optional, TypeVar
+from weakref import WeakSet
 
 from greenlet import getcurrent
 from sqlalchemy import exc, pool
@@ -82,8 +84,12 @@ class Connection(dbapi.Connection):
 
     def terminate(self) -> None:
         """Close the connection, even for a canceled task or for the garbage collector."""
+        canceled = isinstance(sys.exc_info()[1], asyncio.CancelledError)
         try:
             self._runner.run(self._close_shielded())
+        except asyncio.CancelledError:
+            if not canceled:  # Otherwise SQLAlchemy discards the connection and raises the first.
+                raise
         except exc.MissingGreenlet:
             if self._runner.loop:
                 call_in(self._runner.loop, self._close_later)
@@ -117,9 +123,27 @@ class AsyncDialect(Dialect):
     _client_class = AsyncClient
     _connection_class = Connection
 
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self._open: WeakSet[Connection] = WeakSet()
+
     @classmethod
     def import_dbapi(cls) -> ModuleType:
         return dbapi  # SQLAlchemy warns if a dialect inherits this method.
 
+    def connect(self, *args: Any, **options: Any) -> Any:
+        connection = super().connect(*args, **options)
+        self._open.add(connection)
+        return connection
+
+    def do_close(self, connection: Connection) -> None:
+        """Close a connection. The last one closes the sockets, while their event loop runs."""
+        self._open.discard(connection)
+        connection.close()
+        if not self._open:
+            for client in list(self._clients.values()):
+                client._core.close_idle()
+
     def do_terminate(self, connection: Connection) -> None:
+        self._open.discard(connection)
         connection.terminate()
