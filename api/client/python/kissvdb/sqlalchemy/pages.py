@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any, List, Mapping, Sequence
+from operator import length_hint
+from typing import Any, List, Sequence
 
 from ..dbapi.values import size_of
 
@@ -15,9 +16,12 @@ def page_size(rows: Sequence[Any], wanted: int, max_parameters: int) -> int:
 
     The largest row of a page is not counted, so that one such row does not shrink all pages.
     """
-    sizes = [sum(map(size_of, row.values() if isinstance(row, Mapping) else row)) for row in rows]
-    if sum(sizes) <= PAGE_BYTES:
+    if isinstance(rows[0], dict):
+        rows = [row.values() for row in rows]
+    # Counting characters, of at most four bytes each, is much faster than counting bytes.
+    if 4 * max(sum(map(length_hint, row)) for row in rows) * wanted <= PAGE_BYTES:
         return wanted
+    sizes = [sum(map(size_of, row)) for row in rows]
     # Beyond this size, SQLAlchemy would move the boundaries of the pages.
     size = min(wanted, len(rows), max_parameters // len(rows[0]))
     while size > 1:
