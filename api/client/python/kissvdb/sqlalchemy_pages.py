@@ -5,7 +5,7 @@ from __future__ import annotations
 from operator import length_hint
 from typing import Any, List, Sequence
 
-from ..dbapi.values import size_of
+from .dbapi.values import size_of
 
 # A statement may return all that it inserts, and can be retried only if that is at most 1 MiB.
 PAGE_BYTES = 1 << 19

@@ -17,12 +17,12 @@ from greenlet import getcurrent
 from sqlalchemy import exc, pool
 from sqlalchemy.util import await_only, greenlet_spawn
 
-from .. import dbapi
-from ..aio.client import AsyncClient
-from ..dbapi.runner import Runner
-from ..scope import call_in
-from ..transport import with_timeout
-from . import Dialect, ExecutionContext
+from . import dbapi
+from .aio.client import AsyncClient
+from .dbapi.runner import Runner
+from .scope import call_in
+from .sqlalchemy import Dialect, ExecutionContext
+from .transport import with_timeout
 
 T = TypeVar("T")
 

@@ -18,9 +18,9 @@ from sqlalchemy import exc, util
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
 
-from .. import dbapi
-from ..sync.client import Client
-from .pages import page_size
+from . import dbapi
+from .sqlalchemy_pages import page_size
+from .sync.client import Client
 
 DEFAULT_PORT = 9917
 RESERVED_TABLE = "_kissvdb"  # an internal table that nodes of version 0.3 do not hide
@@ -118,7 +118,7 @@ class Dialect(SQLiteDialect):
 
     @classmethod
     def get_async_dialect_cls(cls, url: Any) -> type:
-        from .aio import AsyncDialect  # Only that module needs SQLAlchemy 2 and greenlet.
+        from .sqlalchemy_aio import AsyncDialect  # Only it needs SQLAlchemy 2 and greenlet.
 
         return AsyncDialect
 
