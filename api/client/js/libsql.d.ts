@@ -72,6 +72,7 @@ export class LibsqlClient {
      *  @type {(mode?: TransactionMode) => Promise<LibsqlTransaction>} */
     transaction(mode?: TransactionMode | undefined): Promise<LibsqlTransaction>;
     /** Runs the statements of a script until one fails. It rolls back a transaction that the script leaves open.
+     *  Until it ends, it shares no `PRAGMA foreign_keys` with other calls.
      *  @type {(sql: string) => Promise<void>} */
     executeMultiple(sql: string): Promise<void>;
     /** Fails, as it does for every remote database.

@@ -806,6 +806,26 @@ class ForeignKeys {
     if (on) this.#created = this.#copyFailed = false;
   }
 
+  /** Calls `work` with a copy, which other calls can neither see nor change. Afterwards, the copy replaces this state,
+   *  unless another call has switched the setting and `work` has not.
+   *  @type {(work: (keys: ForeignKeys) => Promise<void>) => Promise<void>} */
+  async isolate(work) {
+    const copy = new ForeignKeys(), wasOn = this.#on;
+    copy.#assign(this);
+    try {
+      await work(copy);
+    } finally {
+      if (this.#on === wasOn || copy.#on !== wasOn) this.#assign(copy);
+    }
+  }
+
+  /** @param {ForeignKeys} other */
+  #assign(other) {
+    this.#on = other.#on;
+    this.#created = other.#created;
+    this.#copyFailed = other.#copyFailed;
+  }
+
   /** Records the outcome of writes that were sent outside a transaction, with foreign keys off.
    *  @type {(writes: Prepared[], succeeded: boolean) => void} */
   note(writes, succeeded) {
@@ -905,14 +925,17 @@ export class LibsqlClient {
   }
 
   /** Runs the statements of a script until one fails. It rolls back a transaction that the script leaves open.
+   *  Until it ends, it shares no `PRAGMA foreign_keys` with other calls.
    *  @type {(sql: string) => Promise<void>} */
-  async executeMultiple(sql) {
-    const connection = this.#connect();
-    try {
-      await runStatements(connection, prepareScript(sql), translate);
-    } finally {
-      await connection.rollback();
-    }
+  executeMultiple(sql) {
+    return this.#keys.isolate(async keys => {
+      const connection = this.#connect(keys);
+      try {
+        await runStatements(connection, prepareScript(sql), translate);
+      } finally {
+        await connection.rollback();
+      }
+    });
   }
 
   /** Fails, as it does for every remote database.
@@ -932,9 +955,9 @@ export class LibsqlClient {
     this.closed = false;
   }
 
-  #connect() {
+  #connect(keys = this.#keys) {
     this.#checkOpen();
-    return new Connection(this.#database, this.#keys);
+    return new Connection(this.#database, keys);
   }
 
   #checkOpen() { if (this.closed) throw new LibsqlError('The client is closed', 'CLIENT_CLOSED'); }

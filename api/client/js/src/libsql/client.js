@@ -94,14 +94,17 @@ export class LibsqlClient {
   }
 
   /** Runs the statements of a script until one fails. It rolls back a transaction that the script leaves open.
+   *  Until it ends, it shares no `PRAGMA foreign_keys` with other calls.
    *  @type {(sql: string) => Promise<void>} */
-  async executeMultiple(sql) {
-    const connection = this.#connect();
-    try {
-      await runStatements(connection, prepareScript(sql), translate);
-    } finally {
-      await connection.rollback();
-    }
+  executeMultiple(sql) {
+    return this.#keys.isolate(async keys => {
+      const connection = this.#connect(keys);
+      try {
+        await runStatements(connection, prepareScript(sql), translate);
+      } finally {
+        await connection.rollback();
+      }
+    });
   }
 
   /** Fails, as it does for every remote database.
@@ -121,9 +124,9 @@ export class LibsqlClient {
     this.closed = false;
   }
 
-  #connect() {
+  #connect(keys = this.#keys) {
     this.#checkOpen();
-    return new Connection(this.#database, this.#keys);
+    return new Connection(this.#database, keys);
   }
 
   #checkOpen() { if (this.closed) throw new LibsqlError('The client is closed', 'CLIENT_CLOSED'); }

@@ -19,6 +19,26 @@ export class ForeignKeys {
     if (on) this.#created = this.#copyFailed = false;
   }
 
+  /** Calls `work` with a copy, which other calls can neither see nor change. Afterwards, the copy replaces this state,
+   *  unless another call has switched the setting and `work` has not.
+   *  @type {(work: (keys: ForeignKeys) => Promise<void>) => Promise<void>} */
+  async isolate(work) {
+    const copy = new ForeignKeys(), wasOn = this.#on;
+    copy.#assign(this);
+    try {
+      await work(copy);
+    } finally {
+      if (this.#on === wasOn || copy.#on !== wasOn) this.#assign(copy);
+    }
+  }
+
+  /** @param {ForeignKeys} other */
+  #assign(other) {
+    this.#on = other.#on;
+    this.#created = other.#created;
+    this.#copyFailed = other.#copyFailed;
+  }
+
   /** Records the outcome of writes that were sent outside a transaction, with foreign keys off.
    *  @type {(writes: Prepared[], succeeded: boolean) => void} */
   note(writes, succeeded) {
