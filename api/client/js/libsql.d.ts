@@ -125,7 +125,7 @@ export type Syntax = {
      */
     words: string[];
     /**
-     * those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that running the statement calls
+     * those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that it takes from earlier writes
      */
     counters: string[];
 };

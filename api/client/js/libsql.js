@@ -105,7 +105,7 @@ function isRefused(error) {
  * @property {'read' | 'write' | 'pragma' | 'control' | 'nothing' | 'several'} kind `control` begins or ends a
  *   transaction or a savepoint; `several` is a pragma or a control that is followed by another statement
  * @property {string[]} words the first tokens in upper case, or all tokens of a `pragma` or a `control`
- * @property {string[]} counters those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that running the statement calls
+ * @property {string[]} counters those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that it takes from earlier writes
  */
 
 /** Matches space, a comment, a quoted token, a word or any other character. A doubled quote begins another token. */
@@ -113,6 +113,7 @@ const TOKEN =
   /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
 
 const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
+const INSERT_VERBS = ['INSERT', 'REPLACE'];
 const CONTROL_VERBS = ['BEGIN', 'COMMIT', 'END', 'ROLLBACK', 'SAVEPOINT', 'RELEASE'];
 const COUNTERS = ['LAST_INSERT_ROWID', 'CHANGES', 'TOTAL_CHANGES'];
 const MENTIONS_COUNTER = new RegExp(COUNTERS.join('|'), 'i');
@@ -156,9 +157,8 @@ function classify(sql) {
   }
   if (!verb) return { kind: 'nothing', words: [], counters: [] };
   if (verb === 'WITH') verb = verbAfterTables(lexer);
-  const evaluates = !['CREATE', 'ALTER', 'EXPLAIN'].includes(verb);
   const kind = QUERY_VERBS.includes(verb) ? 'read' : 'write';
-  return { kind, words: [verb, lexer.next()], counters: evaluates ? countersIn(sql) : [] };
+  return { kind, words: [verb, lexer.next()], counters: countersIn(sql, verb) };
 }
 
 /** @type {(words: string[]) => Syntax['kind']} */
@@ -179,12 +179,25 @@ function verbAfterTables(lexer) {
   return 'SELECT'; // The node reports the syntax error.
 }
 
-/** @param {string} sql */
-function countersIn(sql) {
-  if (!MENTIONS_COUNTER.test(sql)) return [];
+/** @type {(sql: string, verb: string) => string[]} */
+function countersIn(sql, verb) {
+  if (!MENTIONS_COUNTER.test(sql) || verb === 'ALTER' || verb === 'EXPLAIN') return [];
   const tokens = new Lexer(sql).rest();
-  const called = tokens.filter((_, i) => tokens[i + 1] === '(' && tokens[i + 2] === ')');
-  return called.map(unquote).filter(name => COUNTERS.includes(name));
+  if (verb === 'CREATE' && !createsTableFromQuery(tokens)) return [];
+  // RETURNING is evaluated after each row has been inserted.
+  const returning = INSERT_VERBS.includes(verb) ? tokens.indexOf('RETURNING') : -1;
+  return tokens.map(unquote).filter((name, i) => {
+    const called = tokens[i + 1] === '(' && tokens[tokens[i + 2] === '*' ? i + 3 : i + 2] === ')';
+    const settled = name === 'LAST_INSERT_ROWID' && returning >= 0 && i > returning;
+    return called && !settled && COUNTERS.includes(name);
+  });
+}
+
+/** Returns whether a CREATE is CREATE TABLE ... AS, the only definition that evaluates its expressions at once.
+ *  @param {string[]} tokens */
+function createsTableFromQuery(tokens) {
+  const head = tokens.slice(0, tokens.indexOf('('));
+  return head.includes('TABLE') && head.includes('AS');
 }
 
 /** @param {string} token */
@@ -701,8 +714,9 @@ class Connection {
 /** Refuses a statement that would read a counter that none of the earlier writes of its transaction has set.
  *  @type {(statement: Prepared, verbs: string[]) => void} */
 function checkCounters({ counters }, verbs) {
-  const inserted = verbs.includes('INSERT') || verbs.includes('REPLACE');
-  if (counters.every(counter => (counter === 'LAST_INSERT_ROWID' ? inserted : verbs.length > 0))) return;
+  const inserted = INSERT_VERBS.some(verb => verbs.includes(verb));
+  const changed = inserted || verbs.includes('UPDATE') || verbs.includes('DELETE');
+  if (counters.every(counter => (counter === 'LAST_INSERT_ROWID' ? inserted : changed))) return;
   throw refusal('last_insert_rowid() and changes() see only the writes of their own transaction: '
     + 'use a transaction, RETURNING, or the result of the write');
 }

@@ -4,7 +4,7 @@ import { KissVDBError, Transaction } from '../../kissvdb.js';
 import { isRefused, refusal } from './error.js';
 import { STORED_PRAGMAS, describes, isOn, parsePragma } from './pragma.js';
 import { groupAt } from './statement.js';
-import { parseControl } from './syntax.js';
+import { INSERT_VERBS, parseControl } from './syntax.js';
 
 /** @typedef {import('./database.js').Database} Database */
 /** @typedef {import('./foreignkeys.js').ForeignKeys} ForeignKeys */
@@ -240,8 +240,9 @@ export class Connection {
 /** Refuses a statement that would read a counter that none of the earlier writes of its transaction has set.
  *  @type {(statement: Prepared, verbs: string[]) => void} */
 function checkCounters({ counters }, verbs) {
-  const inserted = verbs.includes('INSERT') || verbs.includes('REPLACE');
-  if (counters.every(counter => (counter === 'LAST_INSERT_ROWID' ? inserted : verbs.length > 0))) return;
+  const inserted = INSERT_VERBS.some(verb => verbs.includes(verb));
+  const changed = inserted || verbs.includes('UPDATE') || verbs.includes('DELETE');
+  if (counters.every(counter => (counter === 'LAST_INSERT_ROWID' ? inserted : changed))) return;
   throw refusal('last_insert_rowid() and changes() see only the writes of their own transaction: '
     + 'use a transaction, RETURNING, or the result of the write');
 }
