@@ -33,7 +33,8 @@ type state struct {
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
-	// LacksRowID is true if none of the statements behind Tx.SetsChanges is an INSERT.
+	// LacksRowID is true if none of the statements behind Tx.SetsChanges is an INSERT. It is also true after the
+	// transaction of a write has ended, because nodes of version 0.8 refuse the counters only if it is set.
 	LacksRowID bool        `json:"counters_lost,omitzero"`
 	Tx         transaction `json:"tx,omitzero"`
 }

@@ -27,7 +27,7 @@ func (st *state) counters() syntax.Counters {
 // noteCounters records the counters that are set after a write. Outside a transaction, none of them lasts.
 func (st *state) noteCounters(set syntax.Counters) {
 	st.Tx.SetsChanges = st.Tx.ID != "" && set != 0
-	st.LacksRowID = set&syntax.LastInsertRowID == 0
+	st.LacksRowID = !st.Tx.SetsChanges || set&syntax.LastInsertRowID == 0
 }
 
 // checkCounters returns the counters that are set after the statements have run in one transaction. It fails if one of

@@ -1,6 +1,10 @@
 package hrana
 
-import "testing"
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+)
 
 const insertRowID = "INSERT INTO t (v) VALUES (last_insert_rowid())"
 
@@ -41,4 +45,18 @@ func TestCountersInBatch(t *testing.T) {
 	c.wantBatch(chain("UPDATE t SET v = 'd' WHERE id = 7", insertRowID), "|SQLITE_ERROR")
 	c.wantBatch(atomic("DELETE FROM t", insertRowID), "||SQLITE_ERROR|-|")
 	c.want("SELECT v FROM t ORDER BY id", "d b 8 c 20")
+}
+
+// A node of version 0.8 answers last_insert_rowid() with 0 unless the baton has the member counters_lost.
+func TestBatonMarksLostCounters(t *testing.T) {
+	c := connect(t)
+	const insert = "INSERT INTO t DEFAULT VALUES"
+	for _, statements := range [][]string{{insert}, {"BEGIN", insert, "COMMIT"}, {"BEGIN", insert, "ROLLBACK"}} {
+		c = c.another()
+		c.must(statements...)
+		baton, err := base64.RawURLEncoding.DecodeString(*c.baton)
+		if err != nil || !strings.Contains(string(baton), `"counters_lost":true`) {
+			t.Errorf("after %q, the baton is %s: %v", statements, baton, err)
+		}
+	}
 }

@@ -237,7 +237,7 @@ func (s *stream) rollback(ctx context.Context) error {
 	return s.db.rollback(ctx, s.Tx.ID)
 }
 
-func (s *stream) leave() { s.Tx = transaction{} }
+func (s *stream) leave() { s.Tx, s.LacksRowID = transaction{}, s.LacksRowID || s.Tx.SetsChanges }
 
 func (s *stream) close(ctx context.Context) {
 	s.closed = true
