@@ -86,4 +86,8 @@ func TestWebSocketIsRefused(t *testing.T) {
 		a.want(t, 400, "invalid_argument")
 		a.contains(t, "http:// instead of ws://")
 	}
+	// A proxy that authorizes a handshake through the API passes its headers on.
+	if a := f.do("GET", "/v1/health", "", headers{"Sec-WebSocket-Key": handshake["Sec-WebSocket-Key"]}); a.status != 200 {
+		t.Errorf("status %d, want 200: %s", a.status, a.body)
+	}
 }

@@ -132,7 +132,8 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 	if err := r.body.expect(r.Request); err != nil {
 		return err
 	}
-	if r.Header["Sec-Websocket-Key"] != nil { // Unlike Upgrade, this header passes through proxies.
+	// Unlike Upgrade, this header passes through proxies, also into the API requests that they make for a handshake.
+	if r.Header["Sec-Websocket-Key"] != nil && !strings.HasPrefix(r.URL.Path, "/v1/") {
 		return errWebSocket
 	}
 	if unauthorized != nil {
