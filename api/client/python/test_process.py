@@ -35,6 +35,26 @@ if os.fork() == 0:
 sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
 """
 
+# The parent's event loop has an idle connection, and shares its selector with the child.
+FORK_BESIDE_LOOP = """
+import asyncio, gc, os, sys
+from kissvdb import AsyncClient
+
+db = AsyncClient(os.environ["KISSVDB_URL"], timeout=20)
+db = db.using(node=os.environ["KISSVDB_URL"])
+loop = asyncio.new_event_loop()
+loop.run_until_complete(db.query("SELECT 1"))
+while asyncio.all_tasks(loop):
+    loop.run_until_complete(asyncio.wait(asyncio.all_tasks(loop)))
+if os.fork() == 0:
+    asyncio.run(db.query("SELECT 2"))
+    gc.collect()
+    os._exit(0)
+status = os.wait()[1]
+loop.run_until_complete(db.query("SELECT 3"))
+sys.exit(os.waitstatus_to_exitcode(status))
+"""
+
 WRITER = """
 import atexit, gc, sys
 from kissvdb import dbapi
@@ -85,6 +105,10 @@ class ProcessTest(unittest.TestCase):
     @unittest.skipUnless(hasattr(os, "fork"), "this system cannot fork")
     def test_child_does_not_wait_for_the_threads_of_its_parent(self) -> None:
         self.run_program(FORK)
+
+    @unittest.skipUnless(hasattr(os, "fork"), "this system cannot fork")
+    def test_child_leaves_the_connections_of_its_parents_loop_alone(self) -> None:
+        self.run_program(FORK_BESIDE_LOOP)
 
     def test_finalizers_and_exit_handlers_commit(self) -> None:
         with Client(URL) as db:

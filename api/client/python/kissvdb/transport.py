@@ -330,8 +330,12 @@ class AsyncTransport:
         self.close()
 
     def close(self) -> None:
-        # Unlike `abort`, the transport's `close` would keep sending an abandoned request.
-        call_in(self._loop, self._writer.transport.abort)
+        # The callback keeps the writer alive. In the child of a fork, the writer's finalizer would
+        # remove the socket from the selector that the parent's loop shares.
+        call_in(self._loop, self._abort)
+
+    def _abort(self) -> None:
+        self._writer.transport.abort()  # close() would keep sending an abandoned request.
 
 
 class AsyncSignal:
