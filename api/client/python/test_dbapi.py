@@ -315,7 +315,9 @@ class DBAPITest(unittest.TestCase):
                 with self.assertRaisesRegex(dbapi.OperationalError, cause) as ended:
                     self.db.execute(later)
                 self.assertNotIn("time", str(ended.exception))
-            # The commit has reported the loss, so the connection works even without a rollback.
+            if cause != "too big":  # After that loss, the connection works without a rollback.
+                self.assertRaisesRegex(dbapi.OperationalError, cause, self.db.execute, ALL)
+                self.db.rollback()
             self.assertEqual(self.db.execute(ALL).fetchall(), [])
 
     def test_idle_transaction_names_its_timeout(self):
@@ -324,6 +326,9 @@ class DBAPITest(unittest.TestCase):
         self.db.execute(INSERT, [1])  # This waits until the other transaction has timed out.
         self.db.commit()
         self.assertRaisesRegex(dbapi.OperationalError, "transaction_timeout", idle.commit)
+        # A program that goes on and retries the commit must not store half of its transaction.
+        self.assertRaises(dbapi.OperationalError, idle.execute, INSERT, [2])
+        self.assertRaises(dbapi.OperationalError, idle.commit)
 
     def test_arguments_of_sqlite3_that_mean_something_else(self):
         self.assertRaises(ValueError, dbapi.connect, "app.db")

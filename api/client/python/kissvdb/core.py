@@ -160,8 +160,9 @@ class Core(ForkSafe):
         """Close the idle connections."""
         # Iterate over a copy, because discovery may change the pool from another thread.
         for idle in list(self._idle.values()):
-            while idle:
-                idle.pop().transport.close()
+            with suppress(IndexError):  # An IndexError means that the pool is empty.
+                while True:
+                    idle.pop().transport.close()
 
     async def _connect(
         self, e: Endpoint, fresh: bool, watchdog: Watchdog

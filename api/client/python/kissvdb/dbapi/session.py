@@ -74,9 +74,10 @@ class Session:
             transaction.rollback()
 
     def _discard_lost(self) -> None:
-        """Let a statement start afresh, if a commit has told the program that its writes are lost.
+        """Let a statement start afresh, once a commit has reported a loss by too large a value.
 
-        Programs for sqlite3 need no rollback at this point, so some never send one.
+        In sqlite3, such a value ends no transaction, so some programs never roll back after it.
+        After any other loss, a program might retry the commit, which must not succeed.
         """
         if self.transaction and self.transaction.lost:
             self.rollback()

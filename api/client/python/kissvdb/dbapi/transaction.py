@@ -43,11 +43,12 @@ class Transaction:
             raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
         self.mode = mode
         self.used = False  #: whether a request has been sent since the begin
-        self.lost = False  #: whether a commit has reported that the transaction had ended
+        self.lost = False  #: whether a commit has reported that too large a value had ended it
         self._runner = runner
         self._timeout = DEFAULT_TIMEOUT if timeout is None else seconds(timeout)
         self._began = self._active = time.monotonic()
         self._refusal: Optional[Error] = None  # the error of the last request, if it has failed
+        self._too_big = False  # whether too large a value has ended the transaction
         self._cause = ""  # why the transaction has ended, once a node has reported the end
         self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
         self._ended = statements.net.signal()
@@ -81,7 +82,7 @@ class Transaction:
         try:
             self._send(self.statements.commit())
         except Error as error:
-            self.lost = error.code == "transaction_ended"
+            self.lost = error.code == "transaction_ended" and self._too_big
             raise
         self._ended.set()
 
@@ -98,7 +99,9 @@ class Transaction:
             if error.code != "transaction_ended":
                 self._refusal = error
                 raise
-            self._cause = self._cause or self._explain(error, idle, refusal)
+            if not self._cause:
+                self._cause = self._explain(error, idle, refusal)
+                self._too_big = refusal is not None and refusal.sqlite_code == "SQLITE_TOOBIG"
             raise new_error(error.code, f"the transaction is not open: {self._cause}") from error
         finally:
             self._active = time.monotonic()
