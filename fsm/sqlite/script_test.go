@@ -205,7 +205,7 @@ func TestPlanHidesNoStatement(t *testing.T) {
 		return plan(record.NewSQLExec(statements...))
 	}
 	for i, text := range texts {
-		if err := planWith(i, "; ; PRAGMA journal_mode = WAL; -- DELETE FROM t"); err != nil {
+		if err := planWith(i, "; ; PRAGMA journal_mode = WAL; PRAGMA foreign_keys = ON; VACUUM; -- DELETE FROM t"); err != nil {
 			t.Errorf("%s and nothing that has an effect: %v", text, err)
 		}
 		if err := planWith(i, "; DELETE FROM t"); err == nil || !strings.Contains(err.Error(), "more behind the end") {

@@ -122,7 +122,7 @@ func hidesStatement(sql string) bool {
 	l := lexer{text: sql}
 	for first := true; ; {
 		text, end := l.statement()
-		if text != "" && !first && (FirstWord(text) != "PRAGMA" || !isIgnored(parsePragma(text))) {
+		if text != "" && !first && hasEffect(text) {
 			return true
 		}
 		if end != tokenSemicolon {
@@ -130,6 +130,13 @@ func hidesStatement(sql string) bool {
 		}
 		first = first && text == ""
 	}
+}
+
+// hasEffect reports whether a statement does more than tune the database, or ask for the default of foreign keys.
+func hasEffect(sql string) bool {
+	c, err := Classify(sql)
+	harmless := c.Verb == VerbTune || c.Verb == VerbSetForeignKeys && c.On
+	return err != nil || !harmless
 }
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
