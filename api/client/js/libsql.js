@@ -812,24 +812,33 @@ class ForeignKeys {
   #created = false;
   /** Whether the latest attempt to fill a table has failed. */
   #copyFailed = false;
+  /** Numbers the switches and the calls of `isolate` in the order in which they begin. */
+  #clock = 0;
+  /** The number of the call that has made the current setting. */
+  #switchedAt = 0;
 
   get on() { return this.#on; }
 
   set on(on) {
     this.#on = on;
+    this.#switchedAt = ++this.#clock;
     if (on) this.#created = this.#copyFailed = false;
   }
 
-  /** Calls `work` with a copy, which other calls can neither see nor change. Afterwards, the copy replaces this state,
-   *  unless another call has switched the setting and `work` has not.
+  /** Calls `work` with a copy, which other calls can neither see nor change. Afterwards, what `work` has changed is
+   *  taken over, unless a call that began later has switched the setting.
    *  @type {(work: (keys: ForeignKeys) => Promise<void>) => Promise<void>} */
   async isolate(work) {
-    const copy = new ForeignKeys(), wasOn = this.#on;
+    const copy = new ForeignKeys(), began = ++this.#clock, created = this.#created, copyFailed = this.#copyFailed;
     copy.#assign(this);
     try {
       await work(copy);
     } finally {
-      if (this.#on === wasOn || copy.#on !== wasOn) this.#assign(copy);
+      const switched = copy.#switchedAt > 0, noted = copy.#created !== created || copy.#copyFailed !== copyFailed;
+      if (this.#switchedAt < began && (switched || (noted && copy.#on === this.#on))) {
+        this.#assign(copy);
+        if (switched) this.#switchedAt = began;
+      }
     }
   }
 
