@@ -84,8 +84,8 @@ function countersIn(sql, verb) {
   if (!MENTIONS_COUNTER.test(sql) || verb === 'ALTER' || verb === 'EXPLAIN') return [];
   const tokens = new Lexer(sql).rest();
   if (verb === 'CREATE' && !createsTableFromQuery(tokens)) return [];
-  // RETURNING is evaluated after each row has been inserted.
-  const returning = INSERT_VERBS.includes(verb) ? tokens.indexOf('RETURNING') : -1;
+  // RETURNING is evaluated after each row has been inserted, but an upsert may update the row instead.
+  const returning = INSERT_VERBS.includes(verb) && !tokens.includes('UPDATE') ? tokens.indexOf('RETURNING') : -1;
   return tokens.map(unquote).filter((name, i) => {
     const called = tokens[i + 1] === '(' && tokens[tokens[i + 2] === '*' ? i + 3 : i + 2] === ')';
     const settled = name === 'LAST_INSERT_ROWID' && returning >= 0 && i > returning;
