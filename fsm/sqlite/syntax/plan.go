@@ -110,33 +110,41 @@ func (p *plan) add(s *record.SQLStatement) *fault.Error {
 
 // set replaces a statement by an action. SQLite will not compile its text, and so cannot notice a second statement in it.
 func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error {
-	if hidesStatement(nocopy.String(s.SQL)) {
+	keysOn, ok := hiddenStatements(nocopy.String(s.SQL))
+	switch {
+	case !ok:
 		return errSeveral
+	case keysOn && action != record.SQLDeferForeignKey:
+		action = p.foreignKeys(true)
+	case keysOn && p.keysOff:
+		return errSeveral // A statement has only one action.
 	}
 	s.Action, p.script = action, true
 	return nil
 }
 
-// hidesStatement reports whether the first statement of sql is followed by another statement that would have an effect.
-func hidesStatement(sql string) bool {
+// hiddenStatements inspects the statements of sql behind the first. keysOn is true if one of them turns foreign keys on,
+// and ok is false if one has any other effect.
+func hiddenStatements(sql string) (keysOn, ok bool) {
 	l := lexer{text: sql}
 	for first := true; ; {
 		text, end := l.statement()
-		if text != "" && !first && hasEffect(text) {
-			return true
+		if text != "" && !first {
+			switch c, err := Classify(text); {
+			case err != nil:
+				return false, false
+			case c.Verb == VerbSetForeignKeys && c.On:
+				keysOn = true
+			case c.Verb == VerbTune, c.Verb == VerbDeferForeignKeys && !c.On: // Plan skips these anyway.
+			default:
+				return false, false
+			}
 		}
 		if end != tokenSemicolon {
-			return false
+			return keysOn, true
 		}
 		first = first && text == ""
 	}
-}
-
-// hasEffect reports whether a statement does more than tune the database, or ask for the default of foreign keys.
-func hasEffect(sql string) bool {
-	c, err := Classify(sql)
-	harmless := c.Verb == VerbTune || c.Verb == VerbSetForeignKeys && c.On
-	return err != nil || !harmless
 }
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
