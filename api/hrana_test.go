@@ -87,7 +87,9 @@ func TestWebSocketIsRefused(t *testing.T) {
 		a.contains(t, "http:// instead of ws://")
 	}
 	// A proxy that authorizes a handshake through the API passes its headers on.
-	if a := f.do("GET", "/v1/health", "", headers{"Sec-WebSocket-Key": handshake["Sec-WebSocket-Key"]}); a.status != 200 {
-		t.Errorf("status %d, want 200: %s", a.status, a.body)
+	for _, path := range []string{"/v1/health", "/readyz"} {
+		if a := f.do("GET", path, "", headers{"Sec-WebSocket-Key": handshake["Sec-WebSocket-Key"]}); a.status != 200 {
+			t.Errorf("%s: status %d, want 200: %s", path, a.status, a.body)
+		}
 	}
 }

@@ -132,8 +132,8 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 	if err := r.body.expect(r.Request); err != nil {
 		return err
 	}
-	// Unlike Upgrade, this header passes through proxies, also into the API requests that they make for a handshake.
-	if r.Header["Sec-Websocket-Key"] != nil && !strings.HasPrefix(r.URL.Path, "/v1/") {
+	// Unlike Upgrade, this header passes through proxies. They also copy it into their own requests to other routes.
+	if (rt == nil || rt.pattern == "/") && r.Header["Sec-Websocket-Key"] != nil {
 		return errWebSocket
 	}
 	if unauthorized != nil {
