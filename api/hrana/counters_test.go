@@ -16,6 +16,7 @@ func TestCountersOfEarlierTransactions(t *testing.T) {
 		`SELECT "LAST_INSERT_ROWID" ( )`, "SELECT [changes](*)", "WITH a AS (SELECT changes()) SELECT * FROM a",
 		"CREATE TABLE copy AS SELECT last_insert_rowid()", "INSERT INTO t (v) VALUES ('b') RETURNING changes()",
 		"UPDATE t SET v = 'b' RETURNING last_insert_rowid()",
+		"INSERT INTO t VALUES (7, 'b') ON CONFLICT DO UPDATE SET v = 'b' RETURNING last_insert_rowid()",
 	} {
 		c.want(sql, "SQLITE_ERROR")
 		c.another().want(sql, "SQLITE_ERROR")

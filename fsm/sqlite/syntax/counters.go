@@ -28,6 +28,8 @@ func countersRead(sql string, own Counters) (read Counters) {
 	for kind, token := l.next(); kind != tokenEnd; kind, token = l.next() {
 		var counter Counters
 		switch name := FoldName(Unquoted(token)); {
+		case name == "update" && kind == tokenWord:
+			own &^= LastInsertRowID // An upsert may update a row instead of inserting it.
 		case name == "returning" && kind == tokenWord:
 			settled = own & LastInsertRowID // The clause is evaluated after each row has been inserted.
 		case name == "last_insert_rowid":
