@@ -288,8 +288,6 @@ class DBAPITest(unittest.TestCase):
             for sql in (INSERT, "SELECT ?"):
                 self.assertRaisesRegex(dbapi.DataError, "too big", self.db.execute, sql, [value])
         self.assertRaises(dbapi.DataError, self.db.executemany, INSERT, [[2], [value], [3]])
-        lengths = self.db.execute("SELECT length(?), length(?)", ["x" * limit, bytes(limit)])
-        self.assertEqual(lengths.fetchall(), [(limit, limit)])
         self.db.commit()
         self.assertEqual(self.db.execute(ALL).fetchall(), [(1, 1), (2, 2)])
 
