@@ -105,7 +105,7 @@ class Connection(dbapi.Connection):
 
 class AsyncExecutionContext(ExecutionContext):
     def create_server_side_cursor(self) -> Any:
-        cursor = self.create_default_cursor()
+        cursor: Any = self.create_default_cursor()
         cursor.server_side = True
         return cursor
 
@@ -136,7 +136,7 @@ class AsyncDialect(Dialect):
         self._open.add(connection)
         return connection
 
-    def do_close(self, connection: Connection) -> None:
+    def do_close(self, connection: Any) -> None:
         """Close a connection. The last one closes the sockets, while their event loop runs."""
         self._open.discard(connection)
         connection.close()
@@ -144,6 +144,6 @@ class AsyncDialect(Dialect):
             for client in list(self._clients.values()):
                 client._core.close_idle()
 
-    def do_terminate(self, connection: Connection) -> None:
+    def do_terminate(self, connection: Any) -> None:
         self._open.discard(connection)
         connection.terminate()
