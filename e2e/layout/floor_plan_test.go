@@ -150,7 +150,7 @@ var floorPlan = map[string][]string{
 	"fsm/sqlite/lull":    {},
 	"fsm/sqlite/sqlmath": {},
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault", "internal/nocopy", "internal/sqltext"},
-	"fsm/sqlite/watch":   {"fsm/sqlite/syntax"},
+	"fsm/sqlite/watch":   {},
 	"fsm/sqltx":          {"fsm/record", "fsm/sqlite", "fsm/sqlite/lull", "internal/fault", "internal/task"},
 	"fsm/state":          {"fsm/cache", "fsm/filter", "fsm/record", "fsm/spill", "fsm/tree", "internal/alloc", "internal/fault"},
 	"fsm/text":           {"fsm/cache", "internal/chars"},

@@ -37,7 +37,7 @@ func TestResultsThroughFaults(t *testing.T) {
 		t.Skip("waits for several elections")
 	}
 	forSeeds(t, 1, func(t *testing.T, seed uint64) {
-		r := start(t, seed, 3)
+		r := start(t, seed, threeNodes)
 		faults := []func(){r.kill, r.partition, r.installSnapshot, r.restore}
 		for _, i := range r.random.Perm(len(faults)) {
 			r.write() // The fault begins while results are on their way.
@@ -51,9 +51,12 @@ func TestResultsThroughFaults(t *testing.T) {
 	})
 }
 
-func (r *run) options() harness.Options {
+func (r *run) options(s setup) harness.Options {
 	return harness.Options{
 		Node: func(cfg *node.Config) {
+			if s.inMemory {
+				cfg.Dir, cfg.Peers, cfg.Events.Dir = "", nil, ""
+			}
 			cfg.SQL.Open = true
 			cfg.LogBytes = logBytes
 			r.logs[cfg.ID] = &nodeLog{}

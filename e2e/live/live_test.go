@@ -25,8 +25,21 @@ func TestMain(m *testing.M) { testenv.Main(m, 2) }
 
 // TestResults checks live queries on one node, whose connections may never break.
 func TestResults(t *testing.T) {
-	forSeeds(t, 3, func(t *testing.T, seed uint64) { start(t, seed, 1).rounds(30) })
+	forSeeds(t, 2, func(t *testing.T, seed uint64) { start(t, seed, oneNode).rounds(30) })
 }
+
+// TestResultsInMemory is like TestResults for a node whose database has no file, and therefore no WAL.
+func TestResultsInMemory(t *testing.T) {
+	forSeeds(t, 1, func(t *testing.T, seed uint64) { start(t, seed, inMemory).rounds(30) })
+}
+
+// A setup is a kind of cluster.
+type setup struct {
+	nodes    int
+	inMemory bool
+}
+
+var oneNode, threeNodes, inMemory = setup{nodes: 1}, setup{nodes: 3}, setup{nodes: 1, inMemory: true}
 
 // forSeeds runs test with at least the given number of seeds, and then with further seeds for -duration.
 func forSeeds(t *testing.T, least uint64, test func(t *testing.T, seed uint64)) {
@@ -60,12 +73,12 @@ type run struct {
 }
 
 // start starts a cluster, creates the schema of the seed, and subscribes to its queries.
-func start(t *testing.T, seed uint64, nodes int) *run {
+func start(t *testing.T, seed uint64, s setup) *run {
 	r := &run{t: t, random: rand.New(rand.NewPCG(seed, 1)), logs: map[string]*nodeLog{}}
 	rules, err := grammar.Parse(os.DirFS("testdata"))
 	r.must(err)
 	r.sql = rules.Generator(seed)
-	r.cluster = harness.Start(t, nodes, r.options())
+	r.cluster = harness.Start(t, s.nodes, r.options(s))
 	r.nodes = r.cluster.Running()
 	for _, m := range r.nodes {
 		m.Key = apiKey

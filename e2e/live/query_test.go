@@ -14,7 +14,7 @@ import (
 const apiKey = "a key of more than thirty-two bytes"
 
 const (
-	plainQueries = 24
+	plainQueries = 32
 	users        = 2 // Their subjects count from 1.
 	calls        = 3 // Their names count from c1, as in the rules.
 	lists        = 4 // the number of lists with several statements

@@ -3,15 +3,50 @@ package main
 // outdated matches the messages with which e2e/live reports a missed change.
 const outdated = "the latest state has not arrived|differs from the query at its offset"
 
+// missedEntry matches the message with which package sqlite reports a missed change.
+const missedEntry = "has missed entry"
+
 // liveMutations break the guarantees of live queries.
 var liveMutations = []mutation{
 	{
-		name:   "live-first-table",
-		breaks: "a live query notices every table that a write changes",
-		file:   "fsm/sqlite/written.go",
-		old:    "q.journal.Commit(t.names)",
-		new:    "q.journal.Commit(t.names[:min(1, len(t.names))])",
+		name:   "live-forgets-written-page",
+		breaks: "a live query notices every page that a commit writes",
+		file:   "fsm/sqlite/watch/history.go",
+		old:    "append(h.pages, written...)",
+		new:    "append(h.pages, written[:len(written)-1]...)",
 		by:     test("e2e/live", "TestResults"), says: outdated,
+	},
+	{
+		name:   "live-forgets-read-page",
+		breaks: "a live query depends on every page that it has read",
+		file:   "fsm/sqlite/watch/watch.go",
+		old:    "	pages.RunOptimize()\n",
+		new:    "	if pages.GetCardinality() > 2 {\n		pages.Remove(pages.Maximum())\n	}\n",
+		by:     test("fsm/sqlite", "TestBasisNoticesEveryChange"), says: missedEntry,
+	},
+	{
+		name:   "live-misses-moved-page",
+		breaks: "a live query follows the pages that a vacuum moves",
+		file:   "fsm/sqlite/writer.go",
+		old:    "func (w *writer) commitChore() error {\n",
+		new:    "func (w *writer) commitChore() error {\n	journal := w.journal\n	w.journal = &watch.Journal{}\n	defer func() { w.journal = journal }()\n",
+		by:     test("fsm/sqlite", "TestBasisNoticesEveryChange"), says: missedEntry,
+	},
+	{
+		name:   "live-cached-structure",
+		breaks: "a live query depends on the structure of an FTS5 index, even if its connection has that in memory",
+		file:   "fsm/sqlite/engine/pagereads.go",
+		old:    "h.get32(version)+1",
+		new:    "h.get32(version)",
+		by:     test("fsm/sqlite", "TestBasisNoticesAnotherFullTextSegment"), says: missedEntry,
+	},
+	{
+		name:   "live-needs-wal",
+		breaks: "a live query notices the writes of a node in memory",
+		file:   "fsm/sqlite/engine/filehooks.go",
+		old:    "		h.Written(pageAt(offset))\n",
+		new:    "",
+		by:     test("e2e/live", "TestResultsInMemory"), says: outdated,
 	},
 	{
 		name:   "live-misses-install",
@@ -31,7 +66,7 @@ var liveMutations = []mutation{
 	},
 	{
 		name:   "live-reuses-old-result",
-		breaks: "a live query reuses a result only if its tables have not changed",
+		breaks: "a live query reuses a result only if its pages have not changed",
 		file:   "node/livequery/execute.go",
 		old:    " || !r.basis.HoldsFor(x.reader)",
 		new:    "",

@@ -21,7 +21,6 @@ type entry struct {
 	steps   int          // the SQLite VM steps used by the entry's requests, as counted by their quotas
 	results []byte       // the encoded results of the entry's records
 	saved   savedResults // during a replay, the results loaded from the replay log
-	written writtenTables
 }
 
 // runFunc runs a record with a seed for its random numbers.
@@ -52,7 +51,6 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run 
 	switch {
 	case res.Fault == nil:
 		emit(c, &res, changes)
-		e.written.add(changes, rules)
 	case !rules.resultCodes:
 		res.Fault.SQLiteCode = ""
 	}
@@ -166,8 +164,9 @@ func (s *Store) Commit(index uint64) error {
 			if err := s.w.commit(); err != nil {
 				return s.fatal(err)
 			}
-			s.w.log.hooked.moveTo(&e.written)
-			s.Queries.publish(e.written, s.w.schema)
+			if s.w.schema {
+				s.Queries.schemaChanges.Add(1)
+			}
 			s.committed = true
 		}
 		s.at = e.at

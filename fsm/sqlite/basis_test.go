@@ -12,10 +12,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-func (w *twin) observe(sql string, last Basis) Basis {
+func (w *twin) observe(sql string) Basis {
 	r := w.begunReader()
 	defer r.Close()
-	_, b, err := r.Observe(w.t.Context(), &record.SQLStatement{SQL: []byte(sql)}, last)
+	_, b, err := r.Observe(w.t.Context(), &record.SQLStatement{SQL: []byte(sql)})
 	w.must(err)
 	return b
 }
@@ -23,38 +23,33 @@ func (w *twin) observe(sql string, last Basis) Basis {
 // TestBasis checks exactly which inserts make each query run again.
 func TestBasis(t *testing.T) {
 	t.Parallel()
-	const all = "a b words words_extra"
+	const all = "a b words boxes"
 	onDiskAndInMemory(t, func(t *testing.T, w *twin) {
 		w.entry(1, `CREATE TABLE A(id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE INDEX ax ON a(x);
 			CREATE TABLE b(x PRIMARY KEY) WITHOUT ROWID; CREATE VIEW v AS SELECT * FROM b;
-			CREATE VIRTUAL TABLE words USING fts5(x); CREATE TABLE words_extra(x);
-			CREATE VIRTUAL TABLE jsonb_tree USING fts5(x)`)
+			CREATE VIRTUAL TABLE words USING fts5(x); CREATE VIRTUAL TABLE boxes USING rtree(id, a, b, +x);
+			INSERT INTO a(x) VALUES (1); INSERT INTO b VALUES (1)`)
 		index := uint64(1)
 		for sql, tables := range map[string]string{
-			"VALUES (1)":                             "",
-			"/* all */ SELECT count(*) FROM a; -- a": "a",
-			"SELECT * FROM a WHERE x = 1 OR id = 2":  "a",
-			"SELECT 1 FROM a NATURAL JOIN b":         "a b",
-			"SELECT 1 FROM a JOIN v USING (x)":       "a b",
-			"SELECT 1 IN b":                          "b",
-			"SELECT * FROM words_extra":              "words_extra",
-			"SELECT * FROM words":                    all,
-			"SELECT * FROM words_content":            all,
-			"SELECT * FROM sqlite_sequence":          all,
-			"SELECT name FROM sqlite_schema":         all,
-			"PRAGMA user_version":                    all,
-			"EXPLAIN SELECT 1":                       all,
+			"VALUES (1)":                            "",
+			"SELECT count(*) FROM a":                "a",
+			"SELECT * FROM a WHERE x = 1 OR id = 2": "a",
+			"SELECT 1 FROM a NATURAL JOIN b":        "a b",
+			"SELECT 1 FROM a JOIN v USING (x)":      "a b",
+			"SELECT 1 IN b":                         "b",
+			"SELECT * FROM words":                   "words",
+			"SELECT count(*) FROM words('absent')":  "words",
+			"SELECT * FROM words_content":           "words",
+			"SELECT * FROM boxes WHERE a > 5":       "boxes",
+			"SELECT * FROM sqlite_sequence":         "a",
+			"/* a */ PRAGMA user_version":           all,
+			"SELECT * FROM pragma_user_version":     all,
 
 			"SELECT 1 FROM a WHERE x IN (SELECT value FROM json_each('[1]'))": "a",
-			"SELECT 1 FROM b, json_tree(x), jsonb_each(x)":                    "b",
-			"SELECT * FROM generate_series(1, 3)":                             "",
-			"SELECT 1 FROM words, json_each(x)":                               all,
-			"SELECT * FROM jsonb_tree('word')":                                all,
-			"SELECT * FROM pragma_user_version":                               all,
+			"SELECT DISTINCT value FROM generate_series(1, 3000)":             "",
 		} {
-			var basis Basis
 			for table := range strings.FieldsSeq(all) {
-				basis = w.observe(sql, basis)
+				basis := w.observe(sql)
 				index++
 				w.entry(index, "INSERT INTO "+table+"(x) VALUES (random())")
 				if want := slices.Contains(strings.Fields(tables), table); basis.Changed() != want {
@@ -63,6 +58,41 @@ func TestBasis(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestBasisIgnoresTheRowsOfOtherOwners checks the two layouts that docs/LIVE.md recommends.
+func TestBasisIgnoresTheRowsOfOtherOwners(t *testing.T) {
+	t.Parallel()
+	for _, schema := range []string{
+		"CREATE TABLE t(owner, id, title, PRIMARY KEY (owner, id)) WITHOUT ROWID",
+		"CREATE TABLE t(owner, id INTEGER PRIMARY KEY, title); CREATE INDEX covering ON t(owner, id, title)",
+	} {
+		onDiskAndInMemory(t, func(t *testing.T, w *twin) {
+			w.entry(1, schema+"; INSERT INTO t SELECT value % 200, value, hex(randomblob(20)) FROM generate_series(1, 2000)")
+			const query = "SELECT id, title FROM t WHERE owner = "
+			mine, theirs := w.observe(query+"10"), w.observe(query+"150")
+			w.entry(2, "UPDATE t SET title = hex(randomblob(20)) WHERE owner = 10")
+			if !mine.Changed() || theirs.Changed() {
+				t.Errorf("%s: Changed is %v for the owner, and %v for another", schema, mine.Changed(), theirs.Changed())
+			}
+		})
+	}
+}
+
+// TestBasisNoticesAnotherFullTextSegment adds a segment to a large index. The segment shares no page with the term that
+// the query has read, so only the structure record, which the connection has in memory, reveals the change.
+func TestBasisNoticesAnotherFullTextSegment(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	w.entry(1, `CREATE VIRTUAL TABLE words USING fts5(x); INSERT INTO words(words, rank) VALUES ('pgsz', 64);
+		INSERT INTO words SELECT 'w' || value FROM generate_series(10000, 19999)`)
+	const query = "SELECT rowid FROM words('w13000')"
+	w.observe(query)
+	basis := w.observe(query)
+	w.entry(2, "INSERT INTO words VALUES ('w13000')")
+	if !basis.Changed() {
+		t.Error("the query has missed entry 2")
+	}
 }
 
 func TestBasisNoticesCascadesFromShadowTables(t *testing.T) {
@@ -78,7 +108,7 @@ func TestBasisNoticesCascadesFromShadowTables(t *testing.T) {
 			CREATE TABLE further AS SELECT 1 AS x;
 			CREATE TRIGGER g AFTER DELETE ON %[3]s BEGIN DELETE FROM further; END`, test.module, test.shadow, test.child))
 		for i, want := range []bool{false, true, false} {
-			child, further := w.observe("SELECT * FROM "+test.child, Basis{}), w.observe("SELECT * FROM further", Basis{})
+			child, further := w.observe("SELECT * FROM "+test.child), w.observe("SELECT * FROM further")
 			w.entry(uint64(i+2), fmt.Sprint("DELETE FROM v WHERE id = ", i+1))
 			if child.Changed() != want || further.Changed() != want {
 				t.Errorf("%v: after deleting row %d, Changed is %v and %v", test, i+1, child.Changed(), further.Changed())
@@ -91,13 +121,13 @@ func TestBasisHoldsOnlyForTheSameData(t *testing.T) {
 	t.Parallel()
 	w := openTwin(t, filepath.Join(t.TempDir(), "db"), false)
 	w.entry(1, "CREATE TABLE t(x); CREATE TABLE u(x)")
-	earlier, other := w.observe("SELECT * FROM t", Basis{}), w.observe("SELECT * FROM u", Basis{})
+	earlier, other := w.observe("SELECT * FROM t"), w.observe("SELECT * FROM u")
 	w.entry(2, "INSERT INTO t VALUES (1)")
 	r := w.begunReader()
 	defer r.Close()
-	same := w.observe("SELECT * FROM t", Basis{})
+	same := w.observe("SELECT * FROM t")
 	w.entry(3, "INSERT INTO t VALUES (2)")
-	later := w.observe("SELECT * FROM t", Basis{})
+	later := w.observe("SELECT * FROM t")
 	got := []bool{earlier.HoldsFor(r), same.HoldsFor(r), later.HoldsFor(r), other.HoldsFor(r)}
 	if want := []bool{false, true, false, true}; !slices.Equal(got, want) {
 		t.Errorf("HoldsFor is %v, want %v", got, want)
@@ -109,7 +139,7 @@ func TestBasisFollowsTheSchemaAndTheClock(t *testing.T) {
 	const query = "SELECT date(x) FROM v"
 	w := openTwin(t, "", false)
 	w.entry(1, "CREATE TABLE t(x); CREATE VIEW v AS SELECT 1 AS x")
-	basis := w.observe(query, Basis{})
+	basis := w.observe(query)
 	for i, step := range []struct {
 		write string
 		clock bool
@@ -126,7 +156,7 @@ func TestBasisFollowsTheSchemaAndTheClock(t *testing.T) {
 		}
 		<-changed
 		stop()
-		if basis = w.observe(query, basis); basis.Changed() || basis.ReadClock != step.clock {
+		if basis = w.observe(query); basis.Changed() || basis.ReadClock != step.clock {
 			t.Errorf("after %s, Changed is %v and ReadClock is %v", step.write, basis.Changed(), basis.ReadClock)
 		}
 	}
@@ -162,7 +192,7 @@ func TestInterruptedQueryHasNoResult(t *testing.T) {
 	} {
 		for calls, done := 0, false; !done; calls++ {
 			r := w.begunReader()
-			res, _, err := r.Observe(&expiringContext{t.Context(), calls}, &record.SQLStatement{SQL: []byte(sql)}, Basis{})
+			res, _, err := r.Observe(&expiringContext{t.Context(), calls}, &record.SQLStatement{SQL: []byte(sql)})
 			r.Close()
 			if done = !fault.Is(err, fault.SQLite) || calls == 1000; done && (err != nil || len(res.Rows) != 1) {
 				t.Errorf("%s, interrupted after %d checks, has %d rows and the error %v", sql, calls, len(res.Rows), err)

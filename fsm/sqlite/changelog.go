@@ -23,8 +23,6 @@ import (
 type changeLog struct {
 	c   *conn
 	all record.SQLChanges
-	// hooked is for live queries, and covers all records since the last commit.
-	hooked hookedTables
 
 	// keyed is true if the primary keys of changed rows are captured, as they are from record.FormatSQLKeys
 	// on.
@@ -103,9 +101,7 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Schema == tempSchema {
 		return
 	}
-	expected := slices.Contains(l.mayWrite, u.Table)
-	l.hooked.add(u.Table, expected)
-	if !expected {
+	if !slices.Contains(l.mayWrite, u.Table) {
 		return // Events omit shadow tables and SQLite's internal tables.
 	}
 	// Skip the hashing if this is a trial run on the leader and its deadline has passed. Many more rows may

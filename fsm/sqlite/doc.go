@@ -37,7 +37,7 @@
 //	reader.go, query.go, stream.go, linger.go    the type Queries, which reads concurrently with writes
 //	eviction.go                                  ending queries whose disk space the writes need
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
-//	basis.go, written.go                         what a live query depends on, and what a commit has changed
+//	basis.go                                     what a live query depends on
 //	readercache.go                               the memory of read connections
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	dirtypages.go                                what the next snapshot has to copy
@@ -49,7 +49,7 @@
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile measures
 // the database and its disk, copies the file for snapshots, and handles its free list. Package lull tracks the users of
-// the WAL, and package watch the changed tables. Only package engine reaches into SQLite's private memory.
+// the WAL, and package watch the changed pages. Only package engine reaches into SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //
@@ -125,8 +125,10 @@
 //
 // Live queries depend on this property:
 //
-//  22. A query reads tables only through the opcodes OpenRead, ReopenIdx and VOpen, and EXPLAIN shows the address of
-//     the table that VOpen opens (basis.go; TestBasis).
+//  22. Apart from pragmas, a query gets all data from the schema, from the pager's xGet or from the file's xRead, and
+//     the pager calls xGet even for cached pages. Only FTS5 keeps data between statements, and only while the data
+//     version, which is at a fixed offset, stays the same (engine/pagereads.go; TestRecordReads,
+//     TestBasisNoticesEveryChange, TestBasisNoticesAnotherFullTextSegment).
 //
 // # Updating SQLite
 //

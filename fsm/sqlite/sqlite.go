@@ -137,7 +137,7 @@ func Open(cfg Config) (*Store, error) {
 
 // open connects to the database, and creates it if necessary.
 func (s *Store) open() error {
-	w, err := openWriter(s.location, s.Usage, s.shrinking, s.WAL.afterCommit)
+	w, err := openWriter(s.location, s.Usage, &s.Queries.journal, s.shrinking, s.WAL.afterCommit)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
 )
 
 // TestStepsEqual checks that a statement takes as many VM steps on a long-running node as on a node that
@@ -45,7 +46,7 @@ func TestStepsEqual(t *testing.T) {
 					}
 				}
 				var err error
-				if w, err = openWriter(at, &dbfile.Usage{}, false, func(int, bool) {}); err != nil {
+				if w, err = openWriter(at, &dbfile.Usage{}, &watch.Journal{}, false, func(int, bool) {}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -30,6 +32,11 @@ type writer struct {
 	growth    growth
 	dirty     dirtyPages
 	trimmer   trimmer
+
+	// written has the pages that the next commit reports to the journal. It may include pages of transactions that were
+	// rolled back.
+	written roaring.Bitmap
+	journal *watch.Journal
 
 	done      []operation // the successful operations of the current entry so far
 	repeated  int         // the VM steps that this entry has spent on rerunning records after rollbacks
@@ -83,14 +90,14 @@ const (
 // openWriter opens the database at loc and begins the first transaction. committed is called
 // after each commit; see WAL.afterCommit.
 func openWriter(
-	loc dbfile.Location, usage *dbfile.Usage, shrinking bool, committed func(pages int, large bool),
+	loc dbfile.Location, usage *dbfile.Usage, journal *watch.Journal, shrinking bool, committed func(pages int, large bool),
 ) (*writer, error) {
 	space, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return nil, err
 	}
 	w := &writer{
-		location: loc, usage: usage, shrinking: shrinking, space: space, committed: committed,
+		location: loc, usage: usage, journal: journal, shrinking: shrinking, space: space, committed: committed,
 		freeMemory: measuredMemory(), ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
 	}
 	return w, w.connect()
@@ -114,7 +121,7 @@ func (w *writer) tryConnect() error {
 		w.pages = pages
 		return nil
 	})
-	c.host.Written = w.dirty.add
+	c.host.Written, c.host.WithoutWAL = w.noteWritten, w.location.Path == ""
 	w.c, w.log = c, &changeLog{c: c}
 	w.schemaMemory = c.host.Memory()
 	w.growth.connect(c)
@@ -123,6 +130,14 @@ func (w *writer) tryConnect() error {
 	c.host.MayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
 	c.host.Updated = w.log.digestUpdate
 	return w.begin()
+}
+
+// noteWritten is called for each page that the connection writes.
+func (w *writer) noteWritten(page uint32) {
+	w.written.Add(page)
+	if w.location.Path != "" { // The snapshots of an in-memory database copy all of its pages.
+		w.dirty.add(page)
+	}
 }
 
 // begin begins the transaction of an entry, a rehearsal or a Lane.
@@ -145,9 +160,20 @@ func (w *writer) commit() error {
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err
 	}
+	w.publish()
 	written := w.dirty.commit()
 	w.large = w.large && written >= largePages
 	return nil
+}
+
+// publish tells the live queries about a commit.
+func (w *writer) publish() {
+	if w.schema {
+		w.journal.Reset()
+	} else {
+		w.journal.Commit(&w.written)
+	}
+	w.written.Clear()
 }
 
 // next begins the transaction of the next entry.
@@ -180,7 +206,8 @@ func (w *writer) reloadSchema() error {
 func (w *writer) close() error { return w.c.close() }
 
 // commitChore commits the transaction of a maintenance task. Readers need not be locked out, because the
-// task changes no data.
+// task changes no data. It may move data to other pages, however, so live queries have to read that data again. A Reader
+// that sees the moved pages but has the earlier version of the journal merely causes a needless run.
 func (w *writer) commitChore() error {
 	if err := w.commit(); err != nil {
 		return err

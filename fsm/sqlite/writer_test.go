@@ -6,13 +6,14 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
 )
 
 // testWriter returns a writer of an empty database, and a function that runs a statement that
 // must succeed.
 func testWriter(t *testing.T) (*writer, func(sql string)) {
 	t.Helper()
-	w, err := openWriter(dbfile.Location{Path: filepath.Join(t.TempDir(), "test.db")}, &dbfile.Usage{}, false, func(int, bool) {})
+	w, err := openWriter(dbfile.Location{Path: filepath.Join(t.TempDir(), "test.db")}, &dbfile.Usage{}, &watch.Journal{}, false, func(int, bool) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -63,7 +63,7 @@ func (x *execution) lookUp(ctx context.Context, i int) (err error) {
 	}
 	if l == nil || l.basis.Changed() {
 		l = new(lookup)
-		l.found, l.basis, err = x.reader.Observe(ctx, &s.Call.Lookup, sqlite.Basis{})
+		l.found, l.basis, err = x.reader.Observe(ctx, &s.Call.Lookup)
 		x.next.lookups[i] = l
 	}
 	return cmp.Or(x.q.bind(s, l, err), err)
@@ -86,10 +86,10 @@ func (x *execution) reuse(i int) bool {
 func (x *execution) observe(ctx context.Context, i int) error {
 	s, last := &x.q.subscriptions[i], x.next.results[i]
 	if last == nil || last.key != s.key {
-		last = &result{} // Another text has other tables and another cost.
+		last = &result{} // Another text has another cost.
 	}
 	began := time.Now()
-	res, basis, err := x.reader.Observe(ctx, &s.SQLStatement, last.basis)
+	res, basis, err := x.reader.Observe(ctx, &s.SQLStatement)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,9 @@ type Query struct {
 	encoding      Encoding
 	subscriptions []subscription
 	state         *state
+	// changed is signaled when a page that state depends on may have changed. Calling all of stops ends these signals.
+	changed task.Signal
+	stops   []func()
 
 	groups *registry[group] // the registry that has group
 	key    digest           // the key of group
@@ -89,6 +92,7 @@ func (h *Hub) Open(statements []Statement, encoding Encoding) *Query {
 
 // Close ends q.
 func (q *Query) Close() {
+	callAll(q.stops)
 	q.groups.leave(q.key)
 	for i := range q.subscriptions {
 		q.hub.topics.leave(q.subscriptions[i].key)
@@ -122,24 +126,17 @@ func (q *Query) AwaitChange(ctx context.Context) error {
 	if rest := runInterval - time.Since(q.state.began); rest > 0 && !task.Sleep(ctx, rest) {
 		return ctx.Err()
 	}
-	changed := task.NewSignal()
 	for i, r := range q.state.results {
-		if q.isDue(i) {
+		if l := q.state.lookups[i]; q.isDue(i) || l != nil && l.basis.Changed() {
 			return ctx.Err()
 		}
-		stop := r.basis.Notify(changed)
-		defer stop()
-		if l := q.state.lookups[i]; l != nil {
-			stop := l.basis.Notify(changed)
-			defer stop()
-		}
 		if r.basis.ReadClock {
-			tick := time.AfterFunc(r.untilTick(), changed.Notify)
+			tick := time.AfterFunc(r.untilTick(), q.changed.Notify)
 			defer tick.Stop()
 		}
 	}
 	select {
-	case <-changed:
+	case <-q.changed:
 	case <-ctx.Done():
 	}
 	return ctx.Err()
@@ -207,4 +204,24 @@ func (q *Query) advance(next *state, run *Run) {
 		s.minTime = max(s.minTime, r.basis.Time)
 	}
 	q.state, run.Offset = next, next.offset
+	q.watch()
+}
+
+// watch connects q.changed to the current state. A result stays watched for as long as the state has it, even while q
+// runs or sends, because the journal remembers only the latest commits for results that nobody watches.
+func (q *Query) watch() {
+	defer callAll(q.stops)
+	q.changed, q.stops = task.NewSignal(), nil
+	for i, r := range q.state.results {
+		q.stops = append(q.stops, r.basis.Notify(q.changed))
+		if l := q.state.lookups[i]; l != nil {
+			q.stops = append(q.stops, l.basis.Notify(q.changed))
+		}
+	}
+}
+
+func callAll(functions []func()) {
+	for _, f := range functions {
+		f()
+	}
 }

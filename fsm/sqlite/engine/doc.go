@@ -10,6 +10,7 @@
 //	program.go, value.go, schema.go     compiled statements, values, and the loaded schema
 //	leftovers.go                        removing what the compiler leaves in the schema
 //	pager.go, filehooks.go              access to pages; observing reads, writes and their errors
+//	pagereads.go                        which pages a live query has read
 //	work.go, meter.go, hiddenwork.go    counting the work that SQLite's steps omit
 //	modules.go, recursion.go            virtual tables that behave alike on old and new connections
 //	portable.go                         scores and polygons that are equal on all processors

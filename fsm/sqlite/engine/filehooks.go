@@ -13,7 +13,7 @@ import (
 // error is recorded in h.IOErr. It returns false if a method has an unexpected type. All files of a
 // connection share these methods.
 //
-// The wrapper of xWrite also reports the written pages, whose numbers it takes from the WAL frame headers.
+// The wrappers of xRead and xWrite also report the pages that are read and written.
 //
 // xUnfetch becomes a no-op. No file is memory-mapped, but the driver's implementation fails on files with
 // page checksums when a connection moves pages that another connection has written.
@@ -33,6 +33,7 @@ func (h *Host) hookFiles(vfs uint32) bool {
 	plain := func(call plainFunc) plainFunc {
 		return func(file, arg int32) int32 { return h.saveError(call(file, arg)) }
 	}
+	h.mainFile = file
 	methods := h.get32(file)
 	ok := wrap(h, vfs+vfsOpen, func(call openFunc) openFunc {
 		return func(vfs, name, file, flags, out int32) int32 { return h.saveError(call(vfs, name, file, flags, out)) }
@@ -41,6 +42,7 @@ func (h *Host) hookFiles(vfs uint32) bool {
 			if h.MayAccess != nil && !h.MayAccess(int(n), false) {
 				return resultInterrupt
 			}
+			h.noteRead(file, offset)
 			return h.saveError(call(file, data, n, offset))
 		}
 	}) && wrap(h, methods+methodWrite, func(call transferFunc) transferFunc {
@@ -48,7 +50,7 @@ func (h *Host) hookFiles(vfs uint32) bool {
 			if h.MayAccess != nil && !h.MayAccess(int(n), true) {
 				return resultInterrupt
 			}
-			h.noteWrite(data, n)
+			h.noteWrite(file, data, n, offset)
 			return h.saveError(call(file, data, n, offset))
 		}
 	}) && wrap(h, methods+methodTruncate, func(call truncateFunc) truncateFunc {
@@ -67,9 +69,13 @@ func (h *Host) hookFiles(vfs uint32) bool {
 	})
 }
 
-// noteWrite is called before n bytes at data are written to a file.
-func (h *Host) noteWrite(data, n int32) {
-	if n == dbfile.FrameHeader && h.Written != nil {
+// noteWrite is called before n bytes at data are written to a file at the given offset.
+func (h *Host) noteWrite(file, data, n int32, offset int64) {
+	switch {
+	case h.Written == nil:
+	case h.WithoutWAL && uint32(file) == h.mainFile:
+		h.Written(pageAt(offset))
+	case !h.WithoutWAL && n == dbfile.FrameHeader: // The header of a WAL frame begins with the number of its page.
 		h.Written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
 	}
 	if h.BeforeWrite != nil {

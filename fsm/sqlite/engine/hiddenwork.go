@@ -125,7 +125,7 @@ func (h *Host) maySearch() bool {
 // spendPage charges for one page read, unless the page belongs to a temporary table or is read by a nested
 // statement.
 func (h *Host) spendPage(pager uint32) {
-	if h.InOutermostStatement() && pager == h.follow(dbDatabases, databaseTree, treeShared, sharedPager) {
+	if h.InOutermostStatement() && pager == h.mainPager() {
 		h.Meter.HiddenSteps += StepsPerPage
 		h.Spend(0)
 	}

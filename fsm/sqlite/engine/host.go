@@ -36,9 +36,10 @@ type Host struct {
 
 	// Updated, unless it is nil, is called with the arguments of every xUpdate of a virtual table.
 	Updated func(Arguments)
-	// Written, unless it is nil, is called for every page that is written to the WAL. It may occasionally be called
-	// for a page that was not written.
-	Written func(page uint32)
+	// Written, unless it is nil, is called for every page that is written to the WAL, or to the database file itself if
+	// WithoutWAL is set. It may occasionally be called for a page that was not written.
+	Written    func(page uint32)
+	WithoutWAL bool
 	// BeforeWrite, unless it is nil, is called with the size of every write to a file.
 	BeforeWrite func(bytes int)
 	// MayAccess, unless it is nil, is called before every read and write. Returning false interrupts the statement.
@@ -49,6 +50,8 @@ type Host struct {
 	env           *sqlite3.ExtEnv
 	maxPages      int64        // the value of env.Max before LimitMemory, or 0 if there is no such limit
 	db            int32        // address of the connection in the engine's memory
+	mainFile      uint32       // address of the sqlite3_file of the main database
+	reads         *PageReads   // set during RecordReads
 	otherStack    int32        // the stack pointer of the inactive stack; see SwapStacks
 	zoneCalls     int          // number of local time conversions
 	phraseCounts  phraseCounts // see portableScores

@@ -36,12 +36,13 @@ const (
 
 // These offsets lead from a database to its pages.
 const (
-	databaseTree = 4  // Db.pBt
-	treeShared   = 4  // Btree.pBt
-	sharedPager  = 0  // BtShared.pPager
-	sharedPage1  = 12 // BtShared.pPage1, which stays in memory during a transaction
-	pageData     = 56 // MemPage.aData
-	cachedData   = 4  // PgHdr.pData
+	databaseTree    = 4  // Db.pBt
+	treeShared      = 4  // Btree.pBt
+	treeDataVersion = 20 // Btree.iBDataVersion, which is added to the result of PRAGMA data_version
+	sharedPager     = 0  // BtShared.pPager
+	sharedPage1     = 12 // BtShared.pPage1, which stays in memory during a transaction
+	pageData        = 56 // MemPage.aData
+	cachedData      = 4  // PgHdr.pData
 
 	getReadOnly = 2 // PAGER_GET_READONLY
 )

@@ -1,11 +1,11 @@
 package engine
 
 // WrapFunctions wraps SQL functions and the methods of virtual tables in the engine's function table, so that the
-// host can count their work, observe their writes, and hide what differs between connections.
+// host can count their work, observe their reads and writes, and hide what differs between connections.
 func (h *Host) WrapFunctions() {
 	wrappers := []func(name string, entry any) any{
 		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics, h.checkingRecursion,
-		h.portableScores, h.portablePolygons,
+		h.portableScores, h.portablePolygons, h.recordingReads,
 	}
 	h.StopMeter()
 	table := *h.env.X__indirect_function_table()

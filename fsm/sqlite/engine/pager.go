@@ -28,7 +28,7 @@ func (h *Host) WithPage(number uint32, write bool, fn func(page []byte)) error {
 		return sqlite3.NOMEM
 	}
 	defer h.env.Xsqlite3_free(out)
-	engine, pager := unsafe.Pointer(h.env.Module), h.follow(dbDatabases, databaseTree, treeShared, sharedPager)
+	engine, pager := unsafe.Pointer(h.env.Module), h.mainPager()
 	if rc := pagerGet(engine, int32(pager), int32(number), out, 0); rc != 0 {
 		return sqlite3.ExtendedErrorCode(rc)
 	}
@@ -41,6 +41,11 @@ func (h *Host) WithPage(number uint32, write bool, fn func(page []byte)) error {
 	}
 	fn(h.env.Memory.Buf[h.get32(page+cachedData):][:dbfile.PageSize-8])
 	return nil
+}
+
+// mainPager returns the address of the main database's pager.
+func (h *Host) mainPager() uint32 {
+	return h.follow(dbDatabases, databaseTree, treeShared, sharedPager)
 }
 
 // UsedPages returns how many pages of the database are in use. It must be called within

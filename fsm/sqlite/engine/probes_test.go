@@ -128,6 +128,12 @@ func pageProbes() []probe {
 		{"treeShared", treeShared, offset, "databaseTree", func(x *experiment) {
 			x.expect(x.follow(dbDatabases, databaseTree, x.at, 4) == uint32(x.db)) // The connection is second in BtShared.
 		}},
+		{"treeDataVersion", treeDataVersion, offset, "databaseTree", func(x *experiment) {
+			before := x.dataVersion()
+			version := x.follow(dbDatabases, databaseTree) + x.at
+			x.put32(version, x.get32(version)+7)
+			x.expect(x.dataVersion() == before+7)
+		}},
 		{"sharedPager", sharedPager, offset, "treeShared", func(x *experiment) {
 			x.onPageRead(func(pager, _, _ uint32) { x.expect(x.follow(dbDatabases, databaseTree, treeShared, x.at) == pager) })
 		}},
@@ -148,6 +154,13 @@ func pageProbes() []probe {
 			x.onPageRead(func(_, _, flags uint32) { x.expect(uint64(flags) == x.value) })
 		}},
 	}
+}
+
+func (x *experiment) dataVersion() int {
+	s := x.prepare("PRAGMA data_version")
+	defer s.Close()
+	x.expect(s.Step())
+	return s.ColumnInt(0)
 }
 
 // onPageRead queries an empty table, and calls fn when the pager has fetched the page of that table.

@@ -1,149 +1,162 @@
-// Package watch tells live queries which parts of the SQL database have changed. Its state is local to a node, and
-// has no effect on writes.
+// Package watch tells live queries when a commit has written a page of the SQL database that they have read. Its state
+// is local to a node, and has no effect on writes. When it is in doubt, it reports a change.
+//
+//	watch.go     Journal, which matches commits against queries; Watch, the pages of one run of a query
+//	history.go   the pages of the latest commits
+//	index.go     finds the watches that contain a page
 package watch
 
 import (
-	"slices"
 	"sync"
+	"sync/atomic"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// Version counts the changes that a Journal has recorded.
-type Version uint64
+// EveryCommit is the number of a page that does not exist, and that every commit is deemed to write.
+const EveryCommit = 0
 
-// Source is a part of the database on which the result of a query can depend.
-type Source struct {
-	kind  sourceKind
-	table string
-}
-
-type sourceKind int
-
-const (
-	schema sourceKind = iota
-	database
-	table
-)
-
-// Database returns the source that changes with every write.
-func Database() Source { return Source{kind: database} }
-
-// Table returns the source that changes with the rows of the named table.
-func Table(name string) Source { return Source{kind: table, table: syntax.FoldName(name)} }
-
-// Journal remembers when each source has last changed. The cost of recording a change does not depend on the number of
-// waiters. The zero value is ready for use, and its methods are safe for concurrent use.
+// Journal records commits, and wakes the waiters of the watches that they change. Recording a commit neither waits for
+// the watches nor takes longer if there are more of them. The zero value is ready for use, and its methods are safe for
+// concurrent use.
 type Journal struct {
-	mu      sync.Mutex
-	version Version
-	// reset is the version of the last change that may have affected every source.
-	reset   Version
-	changed map[Source]Version // the changes after reset
-	// waiters has the channels to notify for each source. A set is never modified after it has left the map.
-	waiters map[Source]waiterSet
-}
+	history history
+	waiters atomic.Int64 // the calls of Notify that have not been stopped
+	// scheduled is true while a goroutine is about to dispatch.
+	scheduled atomic.Bool
 
-type waiterSet map[chan<- struct{}]struct{}
+	mu sync.Mutex // guards the fields below and the fields of all watches
+	// index has the unchanged watches that have waiters. They were compared with all commits up to dispatched.
+	index      index
+	dispatched Version
+}
 
 // Version returns the version of the latest change.
-func (j *Journal) Version() Version {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.version
+func (j *Journal) Version() Version { return j.history.version() }
+
+// Commit records a commit that has written the given pages, and has not changed the schema.
+func (j *Journal) Commit(pages *roaring.Bitmap) {
+	j.history.add(pages)
+	j.schedule()
 }
 
-// Commit records a write that has changed the rows of the named tables, and no definitions.
-func (j *Journal) Commit(tables []string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.version++
-	j.record(Database())
-	for _, name := range tables {
-		j.record(Table(name))
-	}
-}
-
-func (j *Journal) record(s Source) {
-	if j.changed == nil {
-		j.changed = map[Source]Version{}
-	}
-	j.changed[s] = j.version
-	j.wake(s)
-}
-
-// Reset records a change after which any query may have another result and other sources, such as a change of the schema.
+// Reset records a change after which any query may have another result, such as a change of the schema.
 func (j *Journal) Reset() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.version++
-	j.reset, j.changed = j.version, nil
-	j.wake(Source{kind: schema})
+	j.history.reset()
+	j.schedule()
 }
 
-func (j *Journal) wake(s Source) {
-	if set := j.waiters[s]; set != nil {
-		delete(j.waiters, s)
-		go set.notify()
+// schedule arranges for a dispatch in the background. Notify counts a waiter before it reads the history, so a waiter
+// that schedule misses sees the change by itself.
+func (j *Journal) schedule() {
+	if j.waiters.Load() == 0 || j.scheduled.Swap(true) {
+		return
+	}
+	go func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.scheduled.Store(false)
+		j.dispatch()
+	}()
+}
+
+// dispatch compares the watches in the index with the commits since its previous call.
+func (j *Journal) dispatch() {
+	c := j.history.since(j.dispatched)
+	j.dispatched = c.until
+	for _, w := range j.index.affectedBy(c) {
+		j.index.remove(w)
+		w.markChanged()
 	}
 }
 
-func (set waiterSet) notify() {
-	for c := range set {
+// A Watch stands for the pages that one run of a query has read. It can be shared by any number of waiters, and needs
+// no cleanup while it has none. Its methods are safe for concurrent use.
+type Watch struct {
+	journal *Journal
+	pages   *roaring.Bitmap
+	changed atomic.Bool
+
+	// checked is the version up to which the pages are known to be unchanged. It is not updated while the Watch is in
+	// the index.
+	checked Version
+	waiters map[chan<- struct{}]struct{} // not empty if and only if the Watch is in the index
+	slot    int                          // the position in the index
+}
+
+// Watch returns a Watch for pages that were read at the given version. It takes ownership of pages.
+func (j *Journal) Watch(pages *roaring.Bitmap, at Version) *Watch {
+	pages.RunOptimize()
+	return &Watch{journal: j, pages: pages, checked: at}
+}
+
+// Changed reports whether any of the pages may have been written, or Reset was called, since they were read.
+func (w *Watch) Changed() bool {
+	if w.changed.Load() {
+		return true
+	}
+	w.journal.mu.Lock()
+	defer w.journal.mu.Unlock()
+	return w.check()
+}
+
+// check implements Changed. The caller holds the journal's lock.
+func (w *Watch) check() (changed bool) {
+	w.journal.dispatch()
+	if len(w.waiters) == 0 && !w.changed.Load() {
+		c := w.journal.history.since(w.checked)
+		w.checked = c.until
+		w.changed.Store(c.affects(w.pages))
+	}
+	return w.changed.Load()
+}
+
+// Notify sends to c, which must have a buffer, as soon as Changed is true. The caller must call stop. If c is passed
+// to several calls, it must not be used after any of them was stopped.
+func (w *Watch) Notify(c chan<- struct{}) (stop func()) {
+	j := w.journal
+	j.waiters.Add(1)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case w.check():
+		notify(c)
+	case len(w.waiters) == 0:
+		w.waiters = map[chan<- struct{}]struct{}{c: {}}
+		j.index.add(w)
+	default:
+		w.waiters[c] = struct{}{}
+	}
+	return func() { w.forget(c) }
+}
+
+func (w *Watch) forget(c chan<- struct{}) {
+	j := w.journal
+	j.waiters.Add(-1)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if _, waits := w.waiters[c]; !waits {
+		return
+	}
+	delete(w.waiters, c)
+	if len(w.waiters) == 0 {
+		j.index.remove(w)
+		w.checked = max(w.checked, j.dispatched)
+	}
+}
+
+// markChanged wakes the waiters of a Watch that has left the index.
+func (w *Watch) markChanged() {
+	w.changed.Store(true)
+	for c := range w.waiters {
 		notify(c)
 	}
+	w.waiters = nil
 }
 
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
-	}
-}
-
-// WasReset reports whether Reset was called after the given version.
-func (j *Journal) WasReset(after Version) bool { return j.Changed(nil, after) }
-
-// Changed reports whether any of the sources has changed, or Reset was called, after the given version.
-func (j *Journal) Changed(sources []Source, after Version) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.hasChanged(sources, after)
-}
-
-func (j *Journal) hasChanged(sources []Source, after Version) bool {
-	return j.reset > after || slices.ContainsFunc(sources, func(s Source) bool { return j.changed[s] > after })
-}
-
-// Notify sends to c, which must have a buffer, as soon as Changed is true for the same arguments. The caller must call
-// stop. If c is passed to several calls, it must not be used after any of them was stopped.
-func (j *Journal) Notify(c chan<- struct{}, sources []Source, after Version) (stop func()) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.hasChanged(sources, after) {
-		notify(c)
-		return func() {}
-	}
-	if j.waiters == nil {
-		j.waiters = map[Source]waiterSet{}
-	}
-	sources = append(slices.Clip(sources), Source{kind: schema})
-	for _, s := range sources {
-		if j.waiters[s] == nil {
-			j.waiters[s] = waiterSet{}
-		}
-		j.waiters[s][c] = struct{}{}
-	}
-	return func() { j.forget(c, sources) }
-}
-
-func (j *Journal) forget(c chan<- struct{}, sources []Source) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, s := range sources {
-		delete(j.waiters[s], c)
-		if len(j.waiters[s]) == 0 {
-			delete(j.waiters, s)
-		}
 	}
 }

@@ -1,41 +1,145 @@
 package watch
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
+
+	"github.com/RoaringBitmap/roaring/v2"
 )
+
+func commit(pages ...uint32) func(*Journal) {
+	return func(j *Journal) { j.Commit(roaring.BitmapOf(pages...)) }
+}
+
+func pageRange(first, count uint64) *roaring.Bitmap {
+	pages := roaring.New()
+	pages.AddRange(first, first+count)
+	return pages
+}
 
 func TestNotify(t *testing.T) {
 	for name, test := range map[string]struct {
-		source Source
+		page   uint32
 		change func(*Journal)
 		want   bool
 	}{
-		"its table":              {Table("a"), func(j *Journal) { j.Commit([]string{"b", "A"}) }, true},
-		"another table":          {Table("a"), func(j *Journal) { j.Commit([]string{"b"}) }, false},
-		"a table without a name": {Table("a"), func(j *Journal) { j.Commit([]string{""}) }, false},
-		"the schema":             {Table("a"), (*Journal).Reset, true},
-		"any write":              {Database(), func(j *Journal) { j.Commit(nil) }, true},
+		"its page":              {5, commit(4, 5), true},
+		"another page":          {5, commit(4), false},
+		"a page in its bucket":  {5, commit(5 + buckets), false},
+		"the schema":            {5, (*Journal).Reset, true},
+		"any commit":            {EveryCommit, commit(), true},
+		"more than the history": {5, func(j *Journal) { j.Commit(pageRange(10, historyPages)) }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var j Journal
 			test.change(&j)
-			seen, sources := j.Version(), []Source{test.source}
+			seen := j.Version()
 			early, late := make(chan struct{}, 1), make(chan struct{}, 1)
-			stopEarly := j.Notify(early, sources, seen)
+			stopEarly := j.Watch(roaring.BitmapOf(test.page), seen).Notify(early)
 			if len(early) > 0 {
 				t.Errorf("%s: a change that the waiter had seen was reported", name)
 			}
 			test.change(&j)
-			stopLate := j.Notify(late, sources, seen)
 			synctest.Wait()
-			if (len(early) > 0) != test.want || (len(late) > 0) != test.want {
-				t.Errorf("%s: the waiters have %d and %d notifications", name, len(early), len(late))
+			if got := len(early) > 0; got != test.want {
+				t.Errorf("%s: the early waiter was notified: %v", name, got)
+			}
+			stopLate := j.Watch(roaring.BitmapOf(test.page), seen).Notify(late)
+			if got := len(late) > 0; got != test.want {
+				t.Errorf("%s: the late waiter was notified: %v", name, got)
 			}
 			stopEarly()
 			stopLate()
-			if len(j.waiters) > 0 {
-				t.Errorf("%s: waiters remain: %v", name, j.waiters)
+			if left := j.index.all(); len(left) > 0 || j.waiters.Load() != 0 {
+				t.Errorf("%s: %d watches and %d waiters remain", name, len(left), j.waiters.Load())
+			}
+		})
+	}
+}
+
+// TestOnlyAWatchWithWaitersOutlivesTheHistory also checks that the history stays within its limit.
+func TestOnlyAWatchWithWaitersOutlivesTheHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var j Journal
+		watched, forgotten := j.Watch(roaring.BitmapOf(1), 0), j.Watch(roaring.BitmapOf(1), 0)
+		stop := watched.Notify(make(chan struct{}, 1))
+		for range 5 {
+			j.Commit(pageRange(2, historyPages/4))
+			synctest.Wait()
+		}
+		stop()
+		if watched.Changed() || !forgotten.Changed() || len(j.history.pages) > historyPages {
+			t.Errorf("Changed is %v and %v, with %d pages", watched.Changed(), forgotten.Changed(), len(j.history.pages))
+		}
+	})
+}
+
+// TestJournalMatchesItsTwin compares the journal with a twin that checks every watch at every commit.
+func TestJournalMatchesItsTwin(t *testing.T) {
+	type waiter struct {
+		c    chan struct{}
+		stop func()
+	}
+	type twin struct {
+		*Watch
+		changed bool
+		waiters []waiter
+	}
+	synctest.Test(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(1, 1))
+		randomPages := func(count int) *roaring.Bitmap {
+			pages := roaring.New()
+			for range count {
+				pages.Add(1 + rng.Uint32N(40*buckets))
+			}
+			return pages
+		}
+		var j Journal
+		twins := make([]twin, 5*blockSlots)
+		for step := range 20_000 {
+			w := &twins[rng.IntN(len(twins))]
+			switch action := rng.IntN(10); {
+			case w.Watch == nil || w.changed && len(w.waiters) == 0:
+				*w = twin{Watch: j.Watch(randomPages(1<<rng.IntN(12)), j.Version())}
+			case action == 0:
+				written := randomPages(5)
+				j.Commit(written)
+				for i := range twins {
+					other := &twins[i]
+					other.changed = other.changed || other.Watch != nil && other.pages.Intersects(written)
+				}
+			case action < 4 && !w.changed:
+				c := make(chan struct{}, 1)
+				w.waiters = append(w.waiters, waiter{c, w.Notify(c)})
+			case action < 8 && len(w.waiters) > 0:
+				synctest.Wait()
+				if notified := len(w.waiters[0].c) > 0; notified != w.changed {
+					t.Fatalf("step %d: a waiter was notified: %v", step, notified)
+				}
+				w.waiters[0].stop()
+				w.waiters = w.waiters[1:]
+			case w.Changed() != w.changed:
+				t.Fatalf("step %d: Changed is %v", step, !w.changed)
+			}
+		}
+	})
+}
+
+// BenchmarkDispatch measures a commit that changes none of the watches.
+func BenchmarkDispatch(b *testing.B) {
+	for _, pages := range []uint64{5, 100, 5000} {
+		b.Run(fmt.Sprint("10000 watches of ", pages, " pages"), func(b *testing.B) {
+			var j Journal
+			var w *Watch
+			for i := range uint64(10_000) {
+				w = j.Watch(pageRange(1+i%2000, pages), 0)
+				defer w.Notify(make(chan struct{}, 1))()
+			}
+			for page := uint64(0); b.Loop(); page += 5 {
+				j.Commit(pageRange(10_000+page%10_000, 5))
+				w.Changed()
 			}
 		})
 	}
