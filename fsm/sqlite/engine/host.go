@@ -48,10 +48,10 @@ type Host struct {
 	generator     generator
 	limits        Limits
 	env           *sqlite3.ExtEnv
-	maxPages      int64        // the value of env.Max before LimitMemory, or 0 if there is no such limit
-	db            int32        // address of the connection in the engine's memory
-	mainFile      uint32       // address of the sqlite3_file of the main database
-	reads         *PageReads   // set during RecordReads
+	maxPages      int64  // the value of env.Max before LimitMemory, or 0 if there is no such limit
+	db            int32  // address of the connection in the engine's memory
+	mainFile      uint32 // address of the sqlite3_file of the main database
+	reads         readRecorder
 	otherStack    int32        // the stack pointer of the inactive stack; see SwapStacks
 	zoneCalls     int          // number of local time conversions
 	phraseCounts  phraseCounts // see portableScores

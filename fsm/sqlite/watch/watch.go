@@ -9,6 +9,7 @@ package watch
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 )
@@ -16,17 +17,23 @@ import (
 // EveryCommit is the number of a page that does not exist, and that every commit is deemed to write.
 const EveryCommit = 0
 
+// restFactor is the ratio of the pause after a search of the index to the duration of that search. A search takes
+// microseconds, unless thousands of watches have thousands of pages each.
+const restFactor = 7
+
 // Journal records commits, and wakes the waiters of the watches that they change. Recording a commit neither waits for
 // the watches nor takes longer if there are more of them. The zero value is ready for use, and its methods are safe for
 // concurrent use.
 type Journal struct {
 	history history
 	waiters atomic.Int64 // the calls of Notify that have not been stopped
-	// scheduled is true while a goroutine is about to dispatch.
-	scheduled atomic.Bool
+	// scheduled is true while a goroutine is about to dispatch. It waits for dispatching, which its predecessor holds
+	// until it has rested.
+	scheduled   atomic.Bool
+	dispatching sync.Mutex
 
 	mu sync.Mutex // guards the fields below and the fields of all watches
-	// index has the unchanged watches that have waiters. They were compared with all commits up to dispatched.
+	// index has the unchanged watches that have waiters. None of them has changed up to the version dispatched.
 	index      index
 	dispatched Version
 }
@@ -53,21 +60,32 @@ func (j *Journal) schedule() {
 		return
 	}
 	go func() {
-		j.mu.Lock()
-		defer j.mu.Unlock()
+		j.dispatching.Lock()
+		defer j.dispatching.Unlock()
 		j.scheduled.Store(false)
-		j.dispatch()
+		searched := j.dispatch()
+		time.Sleep(restFactor * searched)
 	}()
 }
 
-// dispatch compares the watches in the index with the commits since its previous call.
-func (j *Journal) dispatch() {
+// dispatch compares the watches in the index with the commits since its previous call, and returns the duration of
+// the search.
+func (j *Journal) dispatch() (searched time.Duration) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	began := time.Now()
 	c := j.history.since(j.dispatched)
-	j.dispatched = c.until
-	for _, w := range j.index.affectedBy(c) {
-		j.index.remove(w)
-		w.markChanged()
+	affected := j.index.affectedBy(c)
+	searched = time.Since(began)
+	for _, w := range affected {
+		if w.checked > j.dispatched { // The query may have seen the commits that have written its pages.
+			w.check()
+		} else {
+			w.markChanged()
+		}
 	}
+	j.dispatched = c.until
+	return searched
 }
 
 // A Watch stands for the pages that one run of a query has read. It can be shared by any number of waiters, and needs
@@ -77,8 +95,7 @@ type Watch struct {
 	pages   *roaring.Bitmap
 	changed atomic.Bool
 
-	// checked is the version up to which the pages are known to be unchanged. It is not updated while the Watch is in
-	// the index.
+	// checked is a version up to which the pages are unchanged. For a Watch in the index, Journal.dispatched is too.
 	checked Version
 	waiters map[chan<- struct{}]struct{} // not empty if and only if the Watch is in the index
 	slot    int                          // the position in the index
@@ -102,13 +119,19 @@ func (w *Watch) Changed() bool {
 
 // check implements Changed. The caller holds the journal's lock.
 func (w *Watch) check() (changed bool) {
-	w.journal.dispatch()
-	if len(w.waiters) == 0 && !w.changed.Load() {
-		c := w.journal.history.since(w.checked)
-		w.checked = c.until
-		w.changed.Store(c.affects(w.pages))
+	if w.changed.Load() {
+		return true
 	}
-	return w.changed.Load()
+	if len(w.waiters) > 0 {
+		w.checked = max(w.checked, w.journal.dispatched)
+	}
+	c := w.journal.history.since(w.checked)
+	if c.affects(w.pages) {
+		w.markChanged()
+		return true
+	}
+	w.checked = c.until
+	return false
 }
 
 // Notify sends to c, which must have a buffer, as soon as Changed is true. The caller must call stop. If c is passed
@@ -145,9 +168,12 @@ func (w *Watch) forget(c chan<- struct{}) {
 	}
 }
 
-// markChanged wakes the waiters of a Watch that has left the index.
+// markChanged makes Changed true for good, and wakes the waiters.
 func (w *Watch) markChanged() {
 	w.changed.Store(true)
+	if len(w.waiters) > 0 {
+		w.journal.index.remove(w)
+	}
 	for c := range w.waiters {
 		notify(c)
 	}

@@ -76,6 +76,19 @@ func TestOnlyAWatchWithWaitersOutlivesTheHistory(t *testing.T) {
 	})
 }
 
+// TestLateDispatchSparesNewerRuns covers a query that has seen a commit before the index was searched for its pages.
+func TestLateDispatchSparesNewerRuns(t *testing.T) {
+	for name, change := range map[string]func(*Journal){"commit": commit(5), "reset": (*Journal).Reset} {
+		var j Journal
+		change(&j) // Without a waiter, nothing is dispatched.
+		w := j.Watch(roaring.BitmapOf(5), j.Version())
+		defer w.Notify(make(chan struct{}, 1))()
+		if j.dispatch(); w.Changed() {
+			t.Errorf("a %s has changed a later run", name)
+		}
+	}
+}
+
 // TestJournalMatchesItsTwin compares the journal with a twin that checks every watch at every commit.
 func TestJournalMatchesItsTwin(t *testing.T) {
 	type waiter struct {
@@ -132,14 +145,12 @@ func BenchmarkDispatch(b *testing.B) {
 	for _, pages := range []uint64{5, 100, 5000} {
 		b.Run(fmt.Sprint("10000 watches of ", pages, " pages"), func(b *testing.B) {
 			var j Journal
-			var w *Watch
 			for i := range uint64(10_000) {
-				w = j.Watch(pageRange(1+i%2000, pages), 0)
-				defer w.Notify(make(chan struct{}, 1))()
+				defer j.Watch(pageRange(1+i%2000, pages), 0).Notify(make(chan struct{}, 1))()
 			}
 			for page := uint64(0); b.Loop(); page += 5 {
-				j.Commit(pageRange(10_000+page%10_000, 5))
-				w.Changed()
+				j.history.add(pageRange(10_000+page%10_000, 5))
+				j.dispatch()
 			}
 		})
 	}
