@@ -33,6 +33,14 @@ var liveMutations = []mutation{
 		by:     test("fsm/sqlite", "TestBasisNoticesEveryChange"), says: missedEntry,
 	},
 	{
+		name:   "live-misses-removed-page",
+		breaks: "a live query follows the end of a long row when a vacuum moves it",
+		file:   "fsm/sqlite/trimmer.go",
+		old:    "w.noteRemoved(before, after)",
+		new:    "w.noteRemoved(min(before, after), after)",
+		by:     test("fsm/sqlite", "TestBasisOfAColumnAfterALongValue"), says: missedEntry,
+	},
+	{
 		name:   "live-cached-structure",
 		breaks: "a live query depends on the structure of an FTS5 index, even if its connection has that in memory",
 		file:   "fsm/sqlite/engine/pagereads.go",

@@ -95,6 +95,32 @@ func TestBasisNoticesAnotherFullTextSegment(t *testing.T) {
 	}
 }
 
+// TestBasisOfAColumnAfterALongValue covers a query that reaches the last page of a row through the pointer map, without
+// reading the pages before it. The writes of other tables must not change its basis, but a move of that page must.
+func TestBasisOfAColumnAfterALongValue(t *testing.T) {
+	t.Parallel()
+	onDiskAndInMemory(t, func(t *testing.T, w *twin) {
+		w.must(w.FollowFormat(record.Format))
+		w.entry(1, `CREATE TABLE t(body, tail); CREATE TABLE other(x); INSERT INTO other VALUES (zeroblob(9000));
+			INSERT INTO other SELECT zeroblob(1000000) FROM generate_series(1, 8);
+			INSERT INTO t VALUES (zeroblob(400000), 'old')`)
+		basis := w.observe("SELECT tail FROM t")
+		w.entry(2, "INSERT INTO other VALUES (zeroblob(9000))")
+		w.entry(3, "DELETE FROM other WHERE rowid = 10")
+		if basis.Changed() {
+			t.Error("another table has changed the basis")
+		}
+		w.vacuum()
+		w.entry(4, "DELETE FROM other WHERE rowid = 1")
+		basis = w.observe("SELECT tail FROM t")
+		w.vacuum()
+		w.entry(5, "UPDATE t SET tail = 'new'")
+		if !basis.Changed() {
+			t.Error("the query has missed entry 5")
+		}
+	})
+}
+
 func TestBasisNoticesCascadesFromShadowTables(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ module, shadow, child string }{

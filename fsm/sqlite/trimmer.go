@@ -53,12 +53,21 @@ func (t *trimmer) vacuum(w *writer, limit int64) (more bool, err error) {
 		}
 		return true, w.commitChore()
 	}
+	before, err := w.c.pragmaNumber("page_count")
+	if err != nil {
+		return false, err
+	}
 	var removed int64
 	for began := time.Now(); removed < min(free, limit) && time.Since(began) < stepTime; removed += batchPages {
 		if err := w.c.db.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", batchPages)); err != nil {
 			return false, err
 		}
 	}
+	after, err := w.c.pragmaNumber("page_count")
+	if err != nil {
+		return false, err
+	}
+	w.noteRemoved(before, after)
 	t.freeOrder.Vacuumed(max(free-removed, 0))
 	return removed < free, w.commitChore()
 }

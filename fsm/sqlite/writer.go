@@ -134,11 +134,18 @@ func (w *writer) tryConnect() error {
 
 // noteWritten is called for each page that the connection writes.
 func (w *writer) noteWritten(page uint32) {
-	w.written.Add(page)
+	// A query reads a pointer map only to skip a part of a long value. The pages at which it arrives stay in their place
+	// until the row is written or noteRemoved is called. All tables share the maps, so they would cause needless runs.
+	if !w.c.host.IsPointerMap(page) {
+		w.written.Add(page)
+	}
 	if w.location.Path != "" { // The snapshots of an in-memory database copy all of its pages.
 		w.dirty.add(page)
 	}
 }
+
+// noteRemoved is called when the file shrinks from the given number of pages to the given smaller number.
+func (w *writer) noteRemoved(from, to int64) { w.written.AddRange(uint64(to+1), uint64(from+1)) }
 
 // begin begins the transaction of an entry, a rehearsal or a Lane.
 func (w *writer) begin() error {

@@ -34,7 +34,7 @@ func (h *Host) countingHiddenWork(name string, entry any) any {
 		case "_getPageNormal":
 			return func(pager, number, out, flags int32) int32 {
 				// Free pages do not count, because they differ between nodes.
-				if h.Meter.Counts.Pages && (flags&getReadOnly != 0 || h.isPointerMap(uint32(number))) {
+				if h.Meter.Counts.Pages && (flags&getReadOnly != 0 || h.IsPointerMap(uint32(number))) {
 					h.spendPage(uint32(pager))
 				}
 				return call(pager, number, out, flags)
@@ -131,6 +131,6 @@ func (h *Host) spendPage(pager uint32) {
 	}
 }
 
-// isPointerMap reports whether page is a pointer map. In an auto-vacuum file, SQLite skips over a long value by
+// IsPointerMap reports whether page is a pointer map. In an auto-vacuum file, SQLite skips over a long value by
 // reading pointer maps instead of the value's overflow pages.
-func (h *Host) isPointerMap(page uint32) bool { return h.Shrinking && dbfile.IsPointerMap(page) }
+func (h *Host) IsPointerMap(page uint32) bool { return h.Shrinking && dbfile.IsPointerMap(page) }

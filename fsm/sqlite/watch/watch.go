@@ -18,8 +18,9 @@ import (
 const EveryCommit = 0
 
 // restFactor is the ratio of the pause after a search of the index to the duration of that search. A search takes
-// microseconds, unless thousands of watches have thousands of pages each.
-const restFactor = 7
+// microseconds, unless thousands of watches have thousands of pages each. maxRest keeps a pause of the whole process
+// from being multiplied.
+const restFactor, maxRest = 7, 50 * time.Millisecond
 
 // Journal records commits, and wakes the waiters of the watches that they change. Recording a commit neither waits for
 // the watches nor takes longer if there are more of them. The zero value is ready for use, and its methods are safe for
@@ -64,7 +65,7 @@ func (j *Journal) schedule() {
 		defer j.dispatching.Unlock()
 		j.scheduled.Store(false)
 		searched := j.dispatch()
-		time.Sleep(restFactor * searched)
+		time.Sleep(min(restFactor*searched, maxRest))
 	}()
 }
 
