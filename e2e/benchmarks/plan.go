@@ -10,8 +10,12 @@ import (
 // dataSet names the vectors that are searched.
 const dataSet = "glove100"
 
-// lastRelease is the commit of the release that the table "release" names.
+// lastRelease is the commit of the release that the tables "release" and "owners" name.
 const lastRelease = "bac8371"
+
+// buildCommit is a script that builds the commit $0. Its other arguments are passed to go build.
+const buildCommit = `source=$(mktemp -d) && trap 'rm -r "$source"' EXIT && git archive "$0" | tar -x -C "$source" &&
+	go -C "$source/cmd/kissvdb" build "$@"`
 
 // size scales the measurements. The text of docs/BENCHMARKS.md assumes fullSize.
 type size struct {
@@ -55,6 +59,7 @@ func builds(bin string, tables []table) []command {
 		}
 	}
 	add("kissvdb", "cmd/kissvdb", "go", "build")
+	add("last-release", ".", "bash", "-o", "pipefail", "-c", buildCommit, lastRelease)
 	add("peers", "e2e/benchmarks/peers", "go", "build")
 	add("hnswlib", "e2e/benchmarks/hnswlib", "g++", "-O3", "-march=native", "-std=c++17", "bench.cc")
 	add("textpeers", "e2e/benchmarks/textpeers", "g++", "-O2", "-std=c++17", "bench.cc", "-lxapian", "-lsqlite3")
@@ -115,6 +120,7 @@ func plan(bin string, in inputs, s size) []table {
 		{"streams", "", []command{p.cluster("^BenchmarkStreams$", s.runs, s.keys)}},
 		{"live", "", []command{p.live("live")}},
 		{"viewers", "", []command{p.live("viewers")}},
+		{"owners", "", []command{p.live("owners", option("release", p.path("last-release")))}},
 		{"users", "", []command{p.cluster("^BenchmarkUsers$", s.runs, s.keys)}},
 		{"memory", "", []command{p.cluster("^BenchmarkMemory$", 1, s.keys)}},
 		{"resident", "", []command{p.peers("memory", 1, 50*s.keys)}},

@@ -90,8 +90,9 @@ func (p programs) bystanders() command {
 	return p.peersWith("bystanders", 1, option("duration", 2*p.size.duration), option("load", p.size.overload))
 }
 
-func (p programs) live(mode string) command {
-	return p.peersWith(mode, p.size.runs, option("duration", p.size.duration), option("load", 4*p.size.duration))
+func (p programs) live(mode string, options ...string) command {
+	options = append(options, option("duration", p.size.duration), option("load", 4*p.size.duration))
+	return p.peersWith(mode, p.size.runs, options...)
 }
 
 func (p programs) hnswlib() command {

@@ -32,7 +32,8 @@ func followLiveQuery(ctx context.Context, s *scene) calls {
 	defer cancel()
 	follower := newSubscription(limited, s.target, followedTable.join(0))
 	// A program without live queries receives the writes too, so that the other bystanders can be compared.
-	writes := followedTable.writeSteadily(limited, s.target, bystanderRate, time.Now(), s.end)
+	increment := func(int) string { return followedTable.increment() }
+	writes := writeSteadily(limited, s.target, increment, bystanderRate, time.Now(), s.end)
 	if s.liveErr != nil {
 		return nil
 	}

@@ -26,29 +26,51 @@ type liveLoad struct {
 	writeRate int
 	// queries returns a function that gives the body of each subscription on the node.
 	queries func(*node) (func(i int) string, error)
+	// write returns the i-th write. If it is nil, every write goes to liveTable and changes all results.
+	write func(i int) liveWrite
+}
+
+// A liveWrite is the body of a write, and the range of subscriptions whose results it changes.
+type liveWrite struct {
+	body        string
+	from, until int
+}
+
+func (l liveLoad) writeAt(i int) liveWrite {
+	if l.write == nil {
+		return liveWrite{liveTable.increment(), 0, l.viewers}
+	}
+	return l.write(i)
 }
 
 // measureLive measures growing numbers of different live queries.
 func measureLive(ctx context.Context, dir string) error {
 	var loads []liveLoad
 	for _, n := range []int{100, 1000, 10_000} {
-		loads = append(loads, liveLoad{fmt.Sprint(n, "-subscriptions"), n, liveWriteRate, differentJoins})
+		loads = append(loads, liveLoad{
+			name: fmt.Sprint(n, "-subscriptions"), viewers: n, writeRate: liveWriteRate, queries: differentJoins,
+		})
 	}
 	return runLiveTrials(ctx, dir, "Live", loads)
 }
 
-// runLiveTrials runs the loads that -only selects, each on a new node.
+// runLiveTrials runs the loads that -only selects, each on a new node. With -release, the two programs take turns.
 func runLiveTrials(ctx context.Context, dir, benchmark string, loads []liveLoad) error {
 	for range *count {
 		for _, load := range loads {
 			if !selected(load.name) {
 				continue
 			}
-			result, err := runLiveTrial(ctx, dir, load)
-			if err != nil {
-				return fmt.Errorf("%s: %w", load.name, err)
+			for _, p := range []struct{ path, name string }{{*program, load.name}, {*release, load.name + "/release"}} {
+				if p.path == "" {
+					continue
+				}
+				result, err := runLiveTrial(ctx, p.path, dir, load)
+				if err != nil {
+					return fmt.Errorf("%s: %w", p.name, err)
+				}
+				fmt.Fprintf(os.Stdout, "Benchmark%s/%s 1 %s\n", benchmark, p.name, result)
 			}
-			fmt.Fprintf(os.Stdout, "Benchmark%s/%s 1 %s\n", benchmark, load.name, result)
 		}
 	}
 	return nil
@@ -62,7 +84,7 @@ type liveTrial struct {
 	subscriptions []*subscription
 }
 
-func runLiveTrial(ctx context.Context, parent string, load liveLoad) (string, error) {
+func runLiveTrial(ctx context.Context, program, parent string, load liveLoad) (string, error) {
 	dir, err := os.MkdirTemp(parent, "")
 	if err != nil {
 		return "", err
@@ -70,7 +92,7 @@ func runLiveTrial(ctx context.Context, parent string, load liveLoad) (string, er
 	defer os.RemoveAll(dir)
 	address := freeAddresses(1)[0]
 	_, port, _ := net.SplitHostPort(address)
-	n := &node{address: address, args: []string{*program, "serve", "--data-dir", dir, "--port", port, "--sqlite-enabled"}}
+	n := &node{address: address, args: []string{program, "serve", "--data-dir", dir, "--port", port, "--sqlite-enabled"}}
 	t := &liveTrial{cluster: cluster{nodes: []*node{n}, dial: dialKissVDB}, load: load, target: n}
 	defer t.stop()
 	if err := t.start(); err != nil {
@@ -92,11 +114,15 @@ func runLiveTrial(ctx context.Context, parent string, load liveLoad) (string, er
 
 // measure returns values and units in the format of Go benchmarks.
 func (t *liveTrial) measure(ctx context.Context) (string, error) {
+	query, err := t.load.queries(t.target)
+	if err != nil {
+		return "", err
+	}
 	alone, err := t.runPhase(ctx, *duration)
 	if err != nil {
 		return "", err
 	}
-	if err := t.open(ctx, t.load.viewers); err != nil {
+	if err := t.open(ctx, t.load.viewers, query); err != nil {
 		return "", err
 	}
 	openedBytes, err := t.idleBytes(ctx)
@@ -110,18 +136,16 @@ func (t *liveTrial) measure(ctx context.Context) (string, error) {
 	kiBEach := func(bytes int) float64 { return float64(bytes-alone.idleBytes) / 1024 / float64(t.load.viewers) }
 	usual, slowed := alone.queries.percentile(50, latency), beside.queries.percentile(50, latency)
 	return fmt.Sprintf("%.1f p50-ms %.1f p99-ms %.0f results/s %.2f node-cores %.2f generator-cores"+
-		" %.3f alone-p50-ms %.3f query-p50-ms %.2f query-ratio %.2f query-p99-ms %.1f opened-KiB %.1f used-KiB",
+		" %.3f alone-p50-ms %.3f query-p50-ms %.2f query-ratio %.2f query-p99-ms %.1f opened-KiB %.1f used-KiB"+
+		" %.3f alone-write-p50-ms %.3f write-p50-ms",
 		percentileOf(beside.delays, 50), percentileOf(beside.delays, 99), float64(beside.results)/loadTime.Seconds(),
 		beside.nodeCores, beside.generatorCores, usual, slowed, slowed/usual, beside.queries.percentile(99, latency),
-		kiBEach(openedBytes), kiBEach(beside.idleBytes)), nil
+		kiBEach(openedBytes), kiBEach(beside.idleBytes),
+		alone.writes.percentile(50, latency), beside.writes.percentile(50, latency)), nil
 }
 
 // open starts n subscriptions, and waits for their first results.
-func (t *liveTrial) open(ctx context.Context, n int) error {
-	query, err := t.load.queries(t.target)
-	if err != nil {
-		return err
-	}
+func (t *liveTrial) open(ctx context.Context, n int, query func(i int) string) error {
 	for first := 0; first < n; first += openingBatch {
 		batch := series(min(openingBatch, n-first), func(i int) *subscription {
 			return newSubscription(ctx, t.target, query(first+i))
@@ -143,10 +167,19 @@ func (t *liveTrial) idleBytes(ctx context.Context) (int, error) {
 	return t.target.residentBytes()
 }
 
+// changedBy returns the open subscriptions whose results w changes.
+func (t *liveTrial) changedBy(w liveWrite) []*subscription {
+	if len(t.subscriptions) == 0 {
+		return nil
+	}
+	return t.subscriptions[w.from:w.until]
+}
+
 // A livePhase holds the figures of a period of writes and ordinary queries.
 type livePhase struct {
 	queries calls
-	delays  []float64 // the milliseconds from each write to its result, for each subscription
+	writes  calls
+	delays  []float64 // the milliseconds from each write to its result, for each subscription that it changes
 	results int
 
 	nodeCores, generatorCores float64
@@ -154,7 +187,7 @@ type livePhase struct {
 }
 
 // runPhase sends writes and ordinary queries for the time d after a warm-up. It returns an error unless every request
-// succeeds and every write reaches every subscription.
+// succeeds and every write reaches every subscription that it changes.
 func (t *liveTrial) runPhase(ctx context.Context, d time.Duration) (p livePhase, err error) {
 	runtime.GC() // The garbage of the preparation must not be collected during the measurement.
 	began := time.Now()
@@ -165,16 +198,19 @@ func (t *liveTrial) runPhase(ctx context.Context, d time.Duration) (p livePhase,
 	var nodeErr, generatorErr error
 	readers.running.Go(func() { p.nodeCores, nodeErr = busyCores(t.target.cmd.Process.Pid, start, end) })
 	readers.running.Go(func() { p.generatorCores, generatorErr = busyCores(os.Getpid(), start, end) })
-	writes := liveTable.writeSteadily(ctx, t.target, t.load.writeRate, began, end)
+	body := func(i int) string { return t.load.writeAt(i).body }
+	writes := writeSteadily(ctx, t.target, body, t.load.writeRate, began, end)
 	p.queries = readers.wait().sentSince(start)
 
 	err = cmp.Or(nodeErr, generatorErr)
 	for _, query := range p.queries {
 		err = cmp.Or(err, query.err)
 	}
-	for _, w := range writes[writesIn(warmUp, t.load.writeRate):] {
+	for i := writesIn(warmUp, t.load.writeRate); i < len(writes); i++ {
+		w := writes[i]
 		err = cmp.Or(err, w.err)
-		for _, s := range t.subscriptions {
+		p.writes = append(p.writes, w.call)
+		for _, s := range t.changedBy(t.load.writeAt(i)) {
 			delivery := s.await(w)
 			err = cmp.Or(err, delivery.err)
 			p.delays = append(p.delays, elapsed(delivery))

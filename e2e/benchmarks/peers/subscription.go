@@ -76,8 +76,9 @@ type versionWrite struct {
 	version int
 }
 
-// writeSteadily sends rate writes per second from start until end, however many are still waiting.
-func (t versionTable) writeSteadily(ctx context.Context, to *node, rate int, start, end time.Time) []versionWrite {
+// writeSteadily sends rate writes per second from start until end, however many are still waiting. body returns the body
+// of the i-th write.
+func writeSteadily(ctx context.Context, to *node, body func(i int) string, rate int, start, end time.Time) []versionWrite {
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
 	interval := time.Second / time.Duration(rate)
@@ -89,7 +90,7 @@ func (t versionTable) writeSteadily(ctx context.Context, to *node, rate int, sta
 		w := &writes[i]
 		writers.running.Go(func() {
 			w.call = writers.record(due, func() (int, error) {
-				return postTo(ctx, transport, to.url()+"/v1/sql/exec", t.increment(), w.readVersion)
+				return postTo(ctx, transport, to.url()+"/v1/sql/exec", body(i), w.readVersion)
 			})
 		})
 	}

@@ -14,9 +14,9 @@ const (
 // measureViewers compares live queries that share their runs with live queries that cannot.
 func measureViewers(ctx context.Context, dir string) error {
 	return runLiveTrials(ctx, dir, "Viewers", []liveLoad{
-		{"one-aggregate", 50, viewedWriteRate, oneAggregate},
-		{"one-join", 2000, viewedWriteRate, oneJoin},
-		{"different-joins", 2000, viewedWriteRate, differentJoins},
+		{name: "one-aggregate", viewers: 50, writeRate: viewedWriteRate, queries: oneAggregate},
+		{name: "one-join", viewers: 2000, writeRate: viewedWriteRate, queries: oneJoin},
+		{name: "different-joins", viewers: 2000, writeRate: viewedWriteRate, queries: differentJoins},
 	})
 }
 
