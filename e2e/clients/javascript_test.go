@@ -41,6 +41,19 @@ func TestJavaScriptUsers(t *testing.T) {
 	runJavaScript(t, "users.test.js", casesKey, startGateways(t, 1).urls()[0], seed)
 }
 
+// TestJavaScriptPool runs js/pool.test.js, in which live queries share the few connections of a browser.
+func TestJavaScriptPool(t *testing.T) {
+	t.Parallel()
+	needNode(t)
+	const seed = "1"
+	args := []string{casesKey, seed}
+	// The test counts connections and results, so it avoids the gateways, which occasionally break a live query.
+	for _, member := range startGateways(t, 3).cluster.Members() {
+		args = append(args, member.URL)
+	}
+	runJavaScript(t, "pool.test.js", args...)
+}
+
 // runJavaScript runs a test program of the JavaScript client.
 func runJavaScript(t *testing.T, file string, args ...string) {
 	t.Helper()

@@ -736,10 +736,27 @@ export type Feed<T> = {
      */
     consumed?: (() => void) | undefined;
     /**
+     * records that a connection, or an attempt to open one, has failed;
+     * it may throw to end the subscription
+     */
+    broken?: ((error: unknown) => void) | undefined;
+    /**
      * returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
      * passes, the node does not count as failed
      */
     idleTimeout: () => number;
+};
+/**
+ * the results of several live queries at one offset
+ */
+export type LiveResults<T = {
+    rows: Record<string, any>[];
+}> = {
+    offset: number;
+    /**
+     * one for each statement
+     */
+    results: T[];
 };
 /**
  * selects the events of a stream; by default all
@@ -1020,7 +1037,8 @@ export type Options = {
         }[];
     } | undefined;
     /**
-     * let concurrent gets, puts and deletes share requests; true by default
+     * let concurrent gets, puts and deletes share requests, and let live queries share
+     * connections if a browser has too few; true by default
      */
     combine?: boolean | undefined;
     /**
@@ -1324,6 +1342,19 @@ export type SearchResult<T = any> = {
     }[]>;
 };
 /**
+ * the state with which a subscription takes over live queries that have begun elsewhere
+ */
+export type Handover = {
+    /**
+     * is used in place of the program's current token, until a node has accepted or refused it
+     */
+    token: string;
+    /**
+     * whether a node has accepted these queries before
+     */
+    accepted: boolean;
+};
+/**
  * the state that a request in an SQL transaction keeps across its attempts
  */
 export type Step = {
@@ -1417,18 +1448,6 @@ export type RowChange = {
 export type RowKey = Record<string, number | string | {
     blob: string;
 } | null>;
-/**
- * the results of several live queries at one offset
- */
-export type LiveResults<T = {
-    rows: Record<string, any>[];
-}> = {
-    offset: number;
-    /**
-     * one for each statement
-     */
-    results: T[];
-};
 export type Node = {
     url: string;
     /**

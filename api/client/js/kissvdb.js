@@ -323,6 +323,28 @@ function parseCounters(text) {
   return parsed;
 }
 
+/** Parses an event of a live query, but leaves each element of `results` as its JSON text, unless it is null.
+ *  @type {(text: string) => any} */
+function parseResultTexts(text) {
+  /** @type {(string | null)[]} */ const results = [];
+  let depth = 0, name = '', start = 0, rest = '', copied = 0;
+  for (const { 0: token, index = 0 } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|null/g)) {
+    if (token === ']' || token === '}') depth--;
+    if (depth === 1 && token.startsWith('"')) name = token;
+    if (depth === 2 && name === '"results"') {
+      if (token === 'null') results.push(null);
+      if (token === '{') start = index;
+      if (token === '}') {
+        results.push(text.slice(start, index + 1));
+        rest += `${text.slice(copied, start)}0`;
+        copied = index + 1;
+      }
+    }
+    if (token === '[' || token === '{') depth++;
+  }
+  return { ...JSON.parse(rest + text.slice(copied)), results };
+}
+
 // Checks of arguments, before anything is sent.
 
 /**
@@ -1303,8 +1325,12 @@ class Patience {
 // A browser's limit on connections. Over plain HTTP, all its tabs share six connections to each host and port, and
 // every stream occupies one of them.
 
-/** @type {Set<Connection>} The open streams of all clients of this page. Those of other tabs are unknown. */
-const openStreams = new Set();
+const SOCKETS_PER_NODE = 6;
+
+/** @type {Map<Connection, Caller>} The open streams of all clients of this page. Those of other tabs are unknown. */
+const openStreams = new Map();
+/** @type {Set<() => void>} The functions to call when a stream occupies a connection. */
+const socketWatchers = new Set();
 
 /** Returns whether the limit applies to a node.
  *  @type {(node: Node) => boolean} */
@@ -1313,13 +1339,23 @@ function hasFewSockets({ url }) { return globalThis.location !== undefined && ur
 /** Returns how many of a node's limited connections the streams of this page occupy.
  *  @type {(node: Node) => number} */
 function occupiedSockets(node) {
-  return hasFewSockets(node) ? [...openStreams].filter(stream => stream.node.url === node.url).length : 0;
+  return hasFewSockets(node) ? [...openStreams.keys()].filter(stream => stream.node.url === node.url).length : 0;
+}
+
+/** Returns the Caller of each stream that occupies a limited connection to one of `urls`.
+ *  @type {(urls: string[]) => Caller[]} */
+function socketOwners(urls) {
+  const streams = [...openStreams].filter(([{ node, signal }]) => urls.includes(node.url) && !signal.aborted);
+  return streams.map(([, owner]) => owner);
 }
 
 /** Counts the connection of a stream until the returned connection is closed.
- *  @type {(connection: Connection) => Connection} */
-function occupySocket(connection) {
-  if (hasFewSockets(connection.node)) openStreams.add(connection);
+ *  @type {(connection: Connection, owner: Caller) => Connection} */
+function occupySocket(connection, owner) {
+  if (hasFewSockets(connection.node)) {
+    openStreams.set(connection, owner);
+    socketWatchers.forEach(watcher => watcher());
+  }
   const close = () => {
     openStreams.delete(connection);
     connection.close();
@@ -1332,7 +1368,7 @@ function occupySocket(connection) {
 function abandonment(node) {
   if (!hasFewSockets(node)) return new Error('the node does not work any more');
   return new Error('the node does not work any more, or the browser has no free connection to it: over plain HTTP, '
-    + `all tabs share six, and each live view or stream takes one (${occupiedSockets(node)} in this tab); `
+    + `all tabs share six, and views, streams and live queries hold theirs (${occupiedSockets(node)} in this tab); `
     + 'close some, or use HTTPS');
 }
 
@@ -1401,7 +1437,7 @@ class Route {
    *  fewest streams, so that other requests still get a connection. The caller may have `chosen` a node itself.
    *  @type {(interval: number, chosen?: Node) => Promise<Connection>} */
   async connectStream(interval, chosen) {
-    if (chosen) return occupySocket(this.#watch(chosen, interval, Infinity, true));
+    if (chosen) return occupySocket(this.#watch(chosen, interval, Infinity, true), this.#caller);
     const { nodes } = this.#caller;
     /** @type {Node[]} */ let others = [];
     if (occupiedSockets(nodes.current) > 0) {
@@ -1410,7 +1446,7 @@ class Route {
     }
     // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
     const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
-    return occupySocket(this.#watch(node, interval, Infinity, true));
+    return occupySocket(this.#watch(node, interval, Infinity, true), this.#caller);
   }
 
   /** Returns the nodes to try in place of a node that lacks a route. They end with that node, because it may be a proxy.
@@ -1682,7 +1718,8 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
  * @property {{cluster: string, members: {id: string, url?: string, urls?: string[]}[]}} [membership] a result of
  *   `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
- * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
+ * @property {boolean} [combine] let concurrent gets, puts and deletes share requests, and let live queries share
+ *   connections if a browser has too few; true by default
  * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before replicating them; true
  *   by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
@@ -2777,6 +2814,12 @@ const thisPage = new Page();
 
 // When and where a stream or a live query connects.
 
+/**
+ * @typedef {object} Handover the state with which a subscription takes over live queries that have begun elsewhere
+ * @property {string} token is used in place of the program's current token, until a node has accepted or refused it
+ * @property {boolean} accepted whether a node has accepted these queries before
+ */
+
 const LIVE_PATH = '/v1/sql/live';
 
 /** How often the node of a stream is probed. All times are in ms. */
@@ -2800,6 +2843,8 @@ class Reconnector {
   /** When the stream stops waiting for the token's limit on open streams, if no node has accepted it. */
   #openBy;
   #accepted = false;
+  /** Whether a node has accepted one of these connections, as opposed to one before a handover. */
+  #wasOpen = false;
   /** When the current connection was accepted, if its node was stale. */
   #staleSince = -Infinity;
   /** The number of pauses since a node that was not stale has accepted the stream. */
@@ -2813,17 +2858,25 @@ class Reconnector {
    * @param {Caller} caller
    * @param {string} method
    * @param {string} path
+   * @param {Handover} [handover]
    */
-  constructor(caller, method, path) {
+  constructor(caller, method, path, handover) {
     this.#caller = caller;
     this.#method = method;
     this.#path = path;
-    this.#credential = this.#newCredential();
+    this.#credential = this.#newCredential(handover && { token: Promise.resolve(handover.token) });
     this.#route = new Route(caller, 'pinned');
     // Until a node has accepted a live query, it is retried only as long as any other query.
     const patience = new Patience(path === LIVE_PATH ? caller.options.retry_ms : undefined);
     this.#retry = caller.retryPolicy(this.#route, false, patience);
     this.#openBy = Date.now() + (caller.options.retry_ms ?? 0);
+    if (handover?.accepted) this.#accept();
+  }
+
+  /** Returns the token for the first connection. It waits while the user is away from the web page. */
+  async firstToken() {
+    await thisPage.shown(this.#caller.options.signal);
+    return this.#credential.token();
   }
 
   /** Builds the request for the next connection. It waits while the user is away from the web page.
@@ -2831,15 +2884,16 @@ class Reconnector {
   async request(call) {
     await thisPage.shown(this.#caller.options.signal);
     // A stream that has been open reconnects with the program's current token.
-    if (this.#accepted && !this.#replaced) this.#credential = this.#newCredential();
+    if (this.#wasOpen && !this.#replaced) this.#credential = this.#newCredential();
     this.#replaced = false;
     this.#request = this.#caller.request(this.#method, this.#path, call);
     await this.#credential.authorize(this.#request.init.headers);
     return this.#request;
   }
 
-  #newCredential() {
-    const { options, user } = this.#caller;
+  /** @param {User} [first] supplies the first token, unless all calls act for one user */
+  #newCredential(first) {
+    const { options, user = first } = this.#caller;
     return new Credential({ ...options, key: () => this.#fetchToken() }, user);
   }
 
@@ -2867,12 +2921,17 @@ class Reconnector {
   /** Records that a node has accepted the stream.
    *  @param {Headers} headers */
   opened(headers) {
-    if (!this.#accepted) this.advanced();
-    this.#accepted = true;
+    if (!this.#accepted) this.#accept();
+    this.#wasOpen = true;
     this.#unsupportedSince = undefined;
     this.#route.restart();
     if (isStale(headers)) this.#staleSince = performance.now();
     else this.#breaks = 0;
+  }
+
+  #accept() {
+    this.#accepted = true;
+    this.advanced();
   }
 
   /** Records that a connection has made progress, which resets the backoff and lifts the time limit for retries. */
@@ -2915,6 +2974,664 @@ class Reconnector {
  *  @type {(attempts: number) => number} */
 function streamPause(attempts) {
   return Math.min(MIN_STREAM_PAUSE * 2 ** (attempts - 1), MAX_STREAM_PAUSE) * (0.5 + Math.random());
+}
+
+// Subscriptions to server-sent events.
+
+/** Ends a connection without marking its node as failed. */
+const REOPEN = new Error('the stream must be opened again');
+/** The reason with which a subscription is aborted when its consumer ends it. */
+const STOPPED = new Error('the consumer has ended the stream');
+
+/**
+ * @template T
+ * @typedef {object} Feed the state that a stream or a live query keeps across its connections
+ * @property {number | string | undefined} at its position, which changes when a connection makes progress
+ * @property {string | undefined} cluster the cluster that the position belongs to
+ * @property {() => Call} call returns the parameters and the body for the next connection
+ * @property {(headers: Headers, credential: string) => void} opened records that a node has accepted a connection
+ * @property {(frame: Record<string, string>, data: any) => T | undefined} advance returns the item of a frame, if any
+ * @property {() => void} [consumed] records that the consumer has asked for the next item
+ * @property {(error: unknown) => void} [broken] records that a connection, or an attempt to open one, has failed;
+ *   it may throw to end the subscription
+ * @property {() => number} idleTimeout returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
+ *   passes, the node does not count as failed
+ */
+
+/** Yields the items of a feed, failing over from node to node, until an error is final.
+ *  @type {<T extends {offset: number}>(caller: Caller, method: string, path: string, feed: Feed<T>,
+ *    handover?: Handover) => AsyncGenerator<T, void>} */
+async function* subscribe(caller, method, path, feed, handover = undefined) {
+  const { session, options: { signal } } = caller;
+  for (const reconnector = new Reconnector(caller, method, path, handover); ;) {
+    const from = feed.at;
+    const request = await reconnector.request(feed.call());
+    const connection = await reconnector.connect();
+    try {
+      const response = await caller.attempt(connection, request, fetchStream);
+      reconnector.opened(response.headers);
+      feed.opened(response.headers, request.init.headers.get('Authorization') ?? '');
+      for await (const frame of eventsOf(textOf(response, connection.signal, () => feed.idleTimeout()))) {
+        if (frame.event === 'expired') {
+          const renewed = typeof caller.options.key === 'function';
+          throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
+        }
+        const item = feed.advance(frame, caller.parse(frame.data));
+        if (!item) continue;
+        // Advance the session, so that later reads reflect this item.
+        if (!session.cluster || session.cluster === feed.cluster) {
+          session.offset = Math.max(session.offset, item.offset);
+        }
+        yield item;
+        feed.consumed?.();
+      }
+      throw new Error('the stream has ended');
+    } catch (error) {
+      connection.close();
+      feed.broken?.(error);
+      if (feed.at !== from) reconnector.advanced();
+      const reopens = error === REOPEN || connection.signal.reason === PAGE_LEFT
+        || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
+      if (!reopens) await abortable(reconnector.recover(connection.node, error), signal);
+    } finally {
+      connection.close();
+    }
+  }
+}
+
+/**
+ * Returns the items of `open` as a generator whose `return` and `throw` take effect at once, and end a pending `next`.
+ * An ordinary generator would first wait for its next item, which may never come.
+ * @type {<T>(caller: Caller, open: (caller: Caller) => AsyncGenerator<T, void>) => AsyncGenerator<T, void>}
+ */
+function stoppable(caller, open) {
+  const { signal } = caller.options, controller = new AbortController();
+  const items = open(caller.with({ signal: controller.signal }));
+  const abort = () => controller.abort(signal?.reason);
+  async function* relay() {
+    signal?.throwIfAborted();
+    signal?.addEventListener('abort', abort);
+    try {
+      for await (const item of items) yield item;
+    } catch (error) {
+      if (error !== STOPPED) throw error;
+    } finally {
+      signal?.removeEventListener('abort', abort);
+    }
+  }
+  return beforeExit(relay(), () => controller.abort(STOPPED));
+}
+
+/** Makes `return` and `throw` of a generator call `stop` at once, even if a `next` is pending.
+ *  @type {<T>(generator: AsyncGenerator<T, void>, stop: () => void) => AsyncGenerator<T, void>} */
+function beforeExit(generator, stop) {
+  for (const name of /** @type {const} */ (['return', 'throw'])) {
+    const finish = generator[name].bind(generator);
+    generator[name] = (/** @type {any} */ value) => {
+      stop();
+      return finish(value);
+    };
+  }
+  return generator;
+}
+
+// The state that a live query keeps across its connections.
+
+/** How far the loop over a live query may fall behind. The node cannot skip the results that wait in the network's
+ *  buffers, so the client then opens another connection, which begins with the current result. */
+const MAX_LIVE_LAG = 1000;
+
+/** The Feed of a live query. */
+class LiveCursor {
+  #caller;
+  #body;
+  /** @type {any[]} The latest result of each statement. */
+  #results = [];
+  /** Estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while the
+   *  loop waits. */
+  #lag = 0;
+  /** When the loop last began to run its body or to wait. */
+  #since = 0;
+  /** The offset of the latest results. */
+  at = 0;
+  cluster = '';
+
+  /**
+   * @param {Caller} caller
+   * @param {object} body
+   */
+  constructor(caller, body) {
+    this.#caller = caller;
+    this.#body = new Literal(stringify(body)); // Encode the body now, because the caller may change it afterwards.
+  }
+
+  call() {
+    const { session, requiredOffset } = this.#caller;
+    const reached = session.cluster === this.cluster ? this.at : 0; // The offsets of another cluster do not carry over.
+    return { reads: true, body: this.#body, query: { min_offset: Math.max(requiredOffset, reached) } };
+  }
+
+  idleTimeout() { return IDLE_TIMEOUT; }
+
+  /** @param {Headers} headers */
+  opened(headers) {
+    const cluster = headers.get('Kiss-Cluster') ?? '';
+    if (cluster !== this.cluster) this.at = 0;
+    this.cluster = cluster;
+    this.#lag = 0;
+  }
+
+  /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
+  advance({ event }, data) {
+    if (event === 'error') throw new KissVDBError(data, { status: data.error === 'forbidden' ? 403 : 400 });
+    if (!this.cluster) throw new Error('the node has not joined a cluster yet');
+    if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
+    this.#lag = Math.max(0, this.#lag - this.#lap());
+    if (this.#lag > MAX_LIVE_LAG) throw REOPEN;
+    const { offset, results } = /** @type {LiveResults<any>} */ (data);
+    this.at = offset;
+    this.#results = results.map((result, i) => result ?? this.#results[i]);
+    return { offset, results: [...this.#results] };
+  }
+
+  consumed() { this.#lag += this.#lap(); }
+
+  /** Returns the time since its previous call. */
+  #lap() {
+    const since = this.#since;
+    this.#since = performance.now();
+    return this.#since - since;
+  }
+}
+
+// A live query that may share its connection with others.
+
+/** The number of statements that a node accepts on one connection. */
+const MAX_LIVE_STATEMENTS = 16;
+/** The fields of a body that apply to all its statements. */
+const ROW_FORMAT = ['rows', 'big_integers', 'infinity'];
+
+/** @type {WeakMap<object, number>} Numbers the objects and functions that `identify` has seen. */
+const IDENTITIES = new WeakMap();
+let identities = 0;
+
+/** Returns whether a body of `POST /v1/sql/live` means the same if its statements are part of a longer list.
+ *  @type {(body: any) => boolean} */
+function mayBundle(body) {
+  const { statements, sql, params, ...format } = body ?? {};
+  if (Object.keys(format).some(name => !ROW_FORMAT.includes(name))) return false;
+  if (statements === undefined) return typeof sql === 'string';
+  return Array.isArray(statements) && statements.length > 0 && statements.length <= MAX_LIVE_STATEMENTS
+    && sql === undefined && params === undefined;
+}
+
+/** Returns the body that asks for the statements of several members of one kind. A single member keeps its own body.
+ *  @type {(members: Member[]) => object} */
+function bodyOf(members) {
+  if (members.length === 1) return members[0].body;
+  return { ...members[0].format, statements: new Literal(`[${members.map(member => member.statements)}]`) };
+}
+
+/**
+ * One call of `live`, `liveAll` or `liveCall`, which outlasts the connections that serve it. It holds only its latest
+ * results, as JSON text, and parses them when its loop asks for them.
+ */
+class Member {
+  /** Members may share a connection if their kinds are equal. The kind covers the user, the options and the format. */
+  kind = '';
+  /** The token with which the member has begun, or with which a node has last accepted it. */
+  token = '';
+  /** Whether a node has accepted the member. */
+  accepted = false;
+  /** The offset and the cluster of the latest results. */
+  offset = 0;
+  cluster = '';
+  /** The bytes of the latest results. */
+  size = 0;
+  /** The largest number of members on its connection. */
+  company = Infinity;
+  /** How often in a row its connection has failed for a cause that no member has had alone. */
+  unexplained = 0;
+  /** Whether the loop gets the next results even if they have not changed, as it does after a reconnect. */
+  repeats = false;
+  ended = false;
+
+  /** @type {string[]} */ #results = [];
+  /** Whether the loop has not seen the latest results. */
+  #unseen = false;
+  /** @type {unknown} */ #error;
+  #wake = () => {};
+
+  /**
+   * @param {Caller} caller
+   * @param {any} body must satisfy `mayBundle`; it is encoded now, because the caller may change it afterwards
+   */
+  constructor(caller, body) {
+    const { sql, params, statements = [{ sql, params }] } = body;
+    const { signal, parse, ...options } = caller.options;
+    const given = Object.entries(options).filter(([, value]) => value !== undefined).sort(([a], [b]) => (a < b ? -1 : 1));
+    this.caller = caller;
+    this.body = new Literal(stringify(body));
+    this.format = Object.fromEntries(ROW_FORMAT.map(name => [name, body[name]]));
+    this.statements = stringify(statements).slice(1, -1);
+    /** @type {number} */ this.count = statements.length;
+    /** The part of the kind that never changes. */
+    this.settings = stringify([this.format, [caller.session, caller.user, ...given.flat()].map(identify)]);
+  }
+
+  /** @param {string} token */
+  actAs(token) {
+    this.token = token;
+    this.kind = this.settings + grantsOf(token);
+  }
+
+  /** Takes the results of a run. The loop wakes only if they differ from the previous results.
+   *  @type {(results: string[], offset: number, cluster: string) => void} */
+  receive(results, offset, cluster) {
+    const changed = cluster !== this.cluster || results.some((result, i) => result !== this.#results[i]);
+    this.offset = offset;
+    this.cluster = cluster;
+    if (!changed && !this.repeats) return;
+    this.#results = results;
+    this.size = new TextEncoder().encode(results.join('')).length;
+    this.repeats = false;
+    this.#unseen = true;
+    this.#wake();
+  }
+
+  /** Makes the loop throw, once it has seen the latest results.
+   *  @param {unknown} error */
+  end(error) {
+    if (this.ended) return;
+    this.ended = true;
+    this.#error = error;
+    this.#wake();
+  }
+
+  /** Waits for results that the loop has not seen.
+   *  @returns {Promise<LiveResults<any>>} */
+  async next() {
+    const { signal } = this.caller.options;
+    if (!this.#unseen && !this.ended) await abortable(new Promise(resolve => { this.#wake = () => resolve(0); }), signal);
+    signal?.throwIfAborted();
+    if (!this.#unseen) throw this.#error;
+    this.#unseen = false;
+    const { results } = this.caller.parse(`{"offset":${this.offset},"results":[${this.#results}]}`);
+    return { offset: this.offset, results };
+  }
+}
+
+/** Returns a value that JSON can represent, and that is equal only for identical arguments.
+ *  @type {(value: any) => unknown} */
+function identify(value) {
+  if (Object(value) !== value) return `${value}`;
+  if (!IDENTITIES.has(value)) IDENTITIES.set(value, ++identities);
+  return IDENTITIES.get(value);
+}
+
+// Which live queries share a connection. A group is the members of one connection. Members and groups are listed from
+// the oldest to the newest. These functions do not change their arguments.
+
+/** The bytes that the results of one connection may have together. */
+const MAX_LIVE_BYTES = 2 ** 20;
+
+/** Returns whether one connection can serve a group.
+ *  @type {(group: Member[]) => boolean} */
+function fitsConnection(group) {
+  const total = (/** @type {'count' | 'size'} */ name) => group.reduce((sum, member) => sum + member[name], 0);
+  return group.length === 1 || (group.every(({ kind, company }) => kind === group[0].kind && company >= group.length)
+    && total('count') <= MAX_LIVE_STATEMENTS && total('size') <= MAX_LIVE_BYTES);
+}
+
+/** Adds each member, from the largest to the smallest, to the first group that has room for it, or to a further group.
+ *  @type {(members: Member[], groups?: Member[][]) => Member[][]} */
+function packMembers(members, groups = []) {
+  const packed = [...groups];
+  for (const member of [...members].sort((a, b) => b.size - a.size || b.count - a.count)) {
+    const i = packed.findIndex(group => fitsConnection([...group, member]));
+    if (i < 0) packed.push([member]);
+    else packed[i] = [...packed[i], member];
+  }
+  return packed;
+}
+
+/** Reduces the number of groups to `limit`, or as far as possible. It leaves as many groups as it can unchanged,
+ *  especially those that are `open`, and those whose member is alone.
+ *  @type {(groups: Member[][], limit: number, open: (group: Member[]) => boolean) => Member[][]} */
+function mergeGroups(groups, limit, open) {
+  let merged = [...groups].reverse();
+  while (merged.length > limit) {
+    const fewer = dissolveGroup(merged, open);
+    if (!fewer) break;
+    merged = fewer;
+  }
+  return merged;
+}
+
+/** Distributes the smallest group for which the other groups have room. It returns undefined if there is none.
+ *  @type {(groups: Member[][], open: (group: Member[]) => boolean) => Member[][] | undefined} */
+function dissolveGroup(groups, open) {
+  const fullestFirst = [...groups].sort((a, b) => b.length - a.length);
+  const hosts = [...fullestFirst.filter(group => !open(group)), ...fullestFirst.filter(open)];
+  for (const group of [...hosts].sort((a, b) => a.length - b.length)) {
+    const fewer = packMembers(group, hosts.filter(host => host !== group));
+    if (fewer.length < groups.length) return fewer;
+  }
+  return undefined;
+}
+
+/** Returns the members that must end so that the others fit into `limit` groups, or into one group for each kind. These
+ *  are the members with the largest results, or the newest members if the statements are too many at any size.
+ *  @type {(members: Member[], limit: number) => Member[]} */
+function surplusOf(members, limit) {
+  const kept = new Set(members);
+  for (let groups; (groups = packMembers([...kept])).length > limit;) {
+    const kinds = groups.map(([{ kind }]) => kind);
+    const crowded = [...kept].filter(({ kind }) => kinds.indexOf(kind) !== kinds.lastIndexOf(kind));
+    if (!crowded.length) break;
+    const emptied = /** @type {Member[]} */ ([...kept].map(member => ({ ...member, size: 0 })));
+    if (packMembers(emptied).length <= Math.max(limit, new Set(kinds).size)) crowded.sort((a, b) => a.size - b.size);
+    kept.delete(crowded[crowded.length - 1]);
+  }
+  return members.filter(member => !kept.has(member));
+}
+
+// One connection that serves several live queries.
+
+/** The statuses of the errors that one statement can cause. Any other error concerns the whole connection. */
+const STATEMENT_STATUSES = [400, 401, 403, 413, 422];
+
+/**
+ * Follows a fixed list of members, across failures of nodes, until it is closed or an error is final. It then ends the
+ * members that would have had an error alone, and closes. It never occupies more than one connection.
+ */
+class Bundle {
+  #members;
+  #changed;
+  #controller = new AbortController();
+  /** Whether the bundle is waiting for a node's first answer. If it were replaced now, its members might never get one. */
+  busy = true;
+  /** Whether the bundle is waiting because its token may open no more streams. */
+  throttled = false;
+
+  /**
+   * @param {Member[]} members
+   * @param {() => void} changed is called when the bundle closes itself or is no longer busy
+   */
+  constructor(members, changed) {
+    this.#members = members;
+    this.#changed = changed;
+    this.caller = members[0].caller.with({ signal: this.#controller.signal, parse: parseResultTexts });
+    this.#run();
+  }
+
+  /** The members that have not ended. */
+  get members() { return this.#members.filter(member => !member.ended); }
+
+  /** Whether the node still runs the statements of a member that has ended. */
+  get hasVacancy() { return this.#members.some(member => member.ended); }
+
+  get closed() { return this.#controller.signal.aborted; }
+
+  close() {
+    this.#controller.abort();
+    this.busy = false;
+  }
+
+  async #run() {
+    try {
+      for await (const _ of this.#follow(this.#members)) {
+        this.#members.forEach(member => { member.unexplained = 0; });
+        this.#settle();
+      }
+    } catch (error) {
+      const mayBeOfOne = error instanceof KissVDBError && STATEMENT_STATUSES.includes(error.status ?? 0);
+      if (mayBeOfOne && this.#members.length > 1) await this.#examine(error);
+      else this.#fail(this.#members, error);
+    }
+    this.close();
+    this.#changed();
+  }
+
+  #settle() {
+    if (!this.busy) return;
+    this.busy = false;
+    this.#changed();
+  }
+
+  /** Hands each result to its member, and yields after each run.
+   *  @param {Member[]} members */
+  async *#follow(members) {
+    const cursor = this.#cursorOf(members);
+    const { token } = members.find(member => !member.accepted) ?? members[0]; // A new member has the latest token.
+    const handover = { token, accepted: members.every(member => member.accepted) };
+    for await (const { offset, results } of subscribe(this.caller, 'POST', LIVE_PATH, cursor, handover)) {
+      if (this.closed) return;
+      for (const member of members) member.receive(results.splice(0, member.count), offset, cursor.cluster);
+      yield;
+    }
+  }
+
+  /** Returns a Feed that begins at the members' highest offset, and tells them what happens to its connections.
+   *  @param {Member[]} members */
+  #cursorOf(members) {
+    const cursor = new LiveCursor(this.caller, bodyOf(members)), open = cursor.opened.bind(cursor);
+    let wasOpen = false;
+    cursor.cluster = this.caller.session.cluster ?? '';
+    cursor.at = Math.max(...members.map(({ cluster, offset }) => (cluster === cursor.cluster ? offset : 0)));
+    return Object.assign(cursor, {
+      opened: (/** @type {Headers} */ headers, authorization = '') => {
+        open(headers);
+        wasOpen = true;
+        this.throttled = false;
+        for (const member of this.closed ? [] : members) {
+          member.accepted = true;
+          member.actAs(authorization.replace(/^Bearer /, ''));
+        }
+      },
+      broken: (/** @type {unknown} */ error) => {
+        const refusal = error instanceof KissVDBError && !error.retryable ? error : undefined;
+        // A forbidden CALL is retried with another token, which must not become the token of the other members.
+        if (refusal?.status === 403 && members.length > 1) throw refusal;
+        if (refusal || this.closed) return;
+        this.throttled = error instanceof KissVDBError && error.message.includes('(rate.streams)');
+        if (wasOpen) members.forEach(member => { member.repeats = true; });
+        this.#settle();
+      },
+    });
+  }
+
+  /** Ends members with the error of their connection. A member that a node has accepted is retried for longer than a
+   *  new one, so it is spared if the connection has given up for the sake of a new one.
+   *  @type {(members: Member[], error: unknown) => void} */
+  #fail(members, error) {
+    if (this.closed) return;
+    const fresh = members.filter(member => !member.accepted);
+    for (const member of fresh.length ? fresh : members) member.end(error);
+  }
+
+  /** Runs each member alone that may have caused an error. The member then gets its own error, or else a result, which
+   *  reveals its size.
+   *  @param {KissVDBError} error */
+  async #examine({ operation, sqlite_code }) {
+    const owners = this.#members.flatMap(member => Array(member.count).fill(member));
+    // If the results are too large together, the operation is merely the one that has crossed the limit.
+    const owner = sqlite_code === 'SQLITE_TOOBIG' ? undefined : owners[operation ?? -1];
+    for (const member of owner ? [owner] : this.#members) {
+      if (member.ended || this.closed) continue;
+      this.busy = true;
+      const runs = this.#follow([member]);
+      await runs.next().catch(error => this.#fail([member], error));
+      await runs.return();
+    }
+    if (this.closed || this.hasVacancy || !fitsConnection(this.#members)) return;
+    // The cause has passed. If it returns at once, the members are too slow or their statements too long together.
+    for (const member of this.#members) {
+      if (++member.unexplained > 1) member.company = Math.ceil(this.#members.length / 2);
+    }
+  }
+}
+
+// The live queries of a client whose browser has few connections. See decision 64.
+
+/** Live queries begin to share connections when the page would have more streams than this on one node. */
+const FEW_STREAMS = 3;
+/** How long a node may go on running the statements of a member that has ended, in ms. A new member often takes its
+ *  place within this time, so that the connection is opened only once. */
+const VACANCY_TIMEOUT = 1_000;
+
+/** @type {WeakMap<Nodes, LivePool>} The pool of each client, which the clients from `with` share. */
+const LIVE_POOLS = new WeakMap();
+
+/** Does what `liveResults` does, on a connection that other live queries may share.
+ *  @type {(caller: Caller, body: object) => AsyncGenerator<LiveResults<any>, void>} */
+async function* followPooled(caller, body) {
+  const { nodes, options: { signal } } = caller, member = new Member(caller, body);
+  member.actAs(await new Reconnector(caller, 'POST', LIVE_PATH).firstToken());
+  signal?.throwIfAborted();
+  const pool = LIVE_POOLS.get(nodes) ?? new LivePool(nodes);
+  LIVE_POOLS.set(nodes, pool);
+  const leave = () => pool.remove(member);
+  signal?.addEventListener('abort', leave);
+  pool.add(member);
+  try {
+    for (;;) yield await member.next();
+  } finally {
+    signal?.removeEventListener('abort', leave);
+    leave();
+  }
+}
+
+/** Assigns live queries to connections, and reopens only the connections whose members must change. */
+class LivePool {
+  #nodes;
+  /** @type {Member[]} */ #members = [];
+  /** @type {Bundle[]} */ #bundles = [];
+  /** @type {WeakSet<Bundle>} The bundles whose VACANCY_TIMEOUT has passed. */
+  #overdue = new WeakSet();
+  #scheduled = false;
+
+  /** @param {Nodes} nodes */
+  constructor(nodes) { this.#nodes = nodes; }
+
+  /** @param {Member} member */
+  add(member) {
+    this.#members.push(member);
+    socketWatchers.add(this.#schedule);
+    this.#schedule();
+  }
+
+  /** @param {Member} member */
+  remove(member) {
+    const bundle = this.#bundles.find(({ members }) => members.includes(member));
+    member.end(undefined);
+    if (bundle?.members.length) {
+      setTimeout(() => {
+        this.#overdue.add(bundle);
+        this.#schedule();
+      }, VACANCY_TIMEOUT);
+    } else {
+      bundle?.close();
+      this.#schedule();
+    }
+  }
+
+  /** Arranges the members after the current task, so that all its changes take effect together. */
+  #schedule = () => {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    setTimeout(async () => {
+      let plan = this.#plan(1);
+      // The nodes are probed only if one node is not enough.
+      if (plan.tight) plan = this.#plan(await this.#countNodes());
+      this.#scheduled = false;
+      this.#apply(plan.groups, plan.surplus);
+    });
+  };
+
+  /** The number of connections that views, streams and the live queries of other clients occupy. */
+  get #foreign() {
+    return socketOwners(this.#nodes.urls).filter(owner => !this.#bundles.some(({ caller }) => caller === owner)).length;
+  }
+
+  /** The number of connections beyond which the members share them. They must be few even after the loss of a node. */
+  get #target() {
+    const few = FEW_STREAMS * Math.max(this.#nodes.usable - 1, 1) - this.#foreign;
+    const admitted = this.#bundles.filter(bundle => !bundle.throttled).length;
+    return admitted < this.#bundles.length ? Math.min(few, admitted) : few;
+  }
+
+  /** Returns how many connections the members may take on a number of nodes. Each node keeps one for other requests,
+   *  unless all members could have a connection of their own.
+   *  @param {number} nodes */
+  #capacity(nodes) {
+    const free = SOCKETS_PER_NODE * nodes - this.#foreign;
+    return this.#members.length <= free ? free : free - nodes;
+  }
+
+  /** Returns the number of healthy nodes. During an outage, it counts all nodes, because they may return. */
+  async #countNodes() {
+    const nodes = this.#nodes;
+    this.#members[0].caller.learn();
+    const [others, current] = await Promise.all([nodes.healthyOthers([]), nodes.healthy(nodes.current)]);
+    return others.length + Number(current) || nodes.urls.length;
+  }
+
+  /** Returns the groups that the members should form on a number of nodes, and the members that must end. A plan is
+   *  `tight` if the number of nodes has limited it.
+   *  @type {(nodes: number) => {groups: Member[][], surplus: Member[], tight: boolean}} */
+  #plan(nodes) {
+    this.#members = this.#members.filter(member => !member.ended);
+    this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
+    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, group => !!this.#bundleOf(group));
+    const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
+    // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
+    if (groups.length <= capacity || needed.length === this.#bundles.length) return { groups, surplus: [], tight: false };
+    const surplus = surplusOf(this.#members, capacity);
+    const kept = merge(groups.map(group => group.filter(member => !surplus.includes(member))).filter(group => group.length));
+    const repacked = packMembers(kept.flat());
+    return { groups: kept.length > Math.max(capacity, repacked.length) ? repacked : kept, surplus, tight: true };
+  }
+
+  /** Returns the members of each bundle, split if they have outgrown it, and a group for each new member. */
+  #currentGroups() {
+    const groups = this.#bundles.map(bundle => bundle.members), placed = new Set(groups.flat());
+    const added = this.#members.filter(member => !placed.has(member)).map(member => [member]);
+    return [...groups.flatMap(group => (fitsConnection(group) ? [group] : packMembers(group))), ...added];
+  }
+
+  /** Returns the bundle that can go on serving a group, if there is one.
+   *  @param {Member[]} group */
+  #bundleOf(group) {
+    const bundle = this.#bundles.find(({ members }) => members.includes(group[0]));
+    if (!bundle || bundle.closed || this.#overdue.has(bundle)) return undefined;
+    const { members } = bundle;
+    return members.length === group.length && group.every(member => members.includes(member)) ? bundle : undefined;
+  }
+
+  /** Ends the surplus, and gives each group a bundle. Connections close before others open, because a token may have a
+   *  limit on streams. If the change depends on a busy bundle, it is put off for all members with that bundle's settings.
+   *  @type {(groups: Member[][], surplus: Member[]) => void} */
+  #apply(groups, surplus) {
+    const kept = groups.map(group => this.#bundleOf(group));
+    const awaited = this.#bundles.filter(bundle => bundle.busy && (surplus.length || !kept.includes(bundle)));
+    const waiting = new Set(awaited.map(bundle => bundle.members[0].settings));
+    const isDue = (/** @type {Member} */ member) => !waiting.has(member.settings);
+    const obsolete = this.#bundles.filter(bundle => !kept.includes(bundle) && isDue(bundle.members[0]));
+    const missing = groups.filter((group, i) => !kept[i] && isDue(group[0]));
+    surplus.filter(isDue).forEach(member => member.end(noRoomError()));
+    obsolete.forEach(bundle => bundle.close());
+    this.#bundles = this.#bundles.filter(bundle => !obsolete.includes(bundle));
+    this.#bundles.push(...missing.reverse().map(group => new Bundle(group, this.#schedule)));
+    if (!this.#members.length) socketWatchers.delete(this.#schedule);
+  }
+}
+
+function noRoomError() {
+  const message = "the page's live queries do not fit into the browser's connections: over plain HTTP, it has six to each "
+    + 'node, one stays free for requests, and each carries 16 statements with 1 MiB of results together; ask for fewer '
+    + 'rows with LIMIT, end some live queries or views, or use HTTPS';
+  return new KissVDBError({ error: 'sqlite_error', message, sqlite_code: 'SQLITE_TOOBIG' });
 }
 
 // A draft is a statement of an SQL transaction that is answered but not yet in the Raft log.
@@ -3316,102 +4033,6 @@ function decodeBlob(base64) {
   return bytes;
 }
 
-// Subscriptions to server-sent events.
-
-/** Ends a connection without marking its node as failed. */
-const REOPEN = new Error('the stream must be opened again');
-/** The reason with which a subscription is aborted when its consumer ends it. */
-const STOPPED = new Error('the consumer has ended the stream');
-
-/**
- * @template T
- * @typedef {object} Feed the state that a stream or a live query keeps across its connections
- * @property {number | string | undefined} at its position, which changes when a connection makes progress
- * @property {string | undefined} cluster the cluster that the position belongs to
- * @property {() => Call} call returns the parameters and the body for the next connection
- * @property {(headers: Headers, credential: string) => void} opened records that a node has accepted a connection
- * @property {(frame: Record<string, string>, data: any) => T | undefined} advance returns the item of a frame, if any
- * @property {() => void} [consumed] records that the consumer has asked for the next item
- * @property {() => number} idleTimeout returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
- *   passes, the node does not count as failed
- */
-
-/** Yields the items of a feed, failing over from node to node, until an error is final.
- *  @type {<T extends {offset: number}>(caller: Caller, method: string, path: string, feed: Feed<T>)
- *    => AsyncGenerator<T, void>} */
-async function* subscribe(caller, method, path, feed) {
-  const { session, options: { signal } } = caller;
-  for (const reconnector = new Reconnector(caller, method, path); ;) {
-    const from = feed.at;
-    const request = await reconnector.request(feed.call());
-    const connection = await reconnector.connect();
-    try {
-      const response = await caller.attempt(connection, request, fetchStream);
-      reconnector.opened(response.headers);
-      feed.opened(response.headers, request.init.headers.get('Authorization') ?? '');
-      for await (const frame of eventsOf(textOf(response, connection.signal, () => feed.idleTimeout()))) {
-        if (frame.event === 'expired') {
-          const renewed = typeof caller.options.key === 'function';
-          throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
-        }
-        const item = feed.advance(frame, caller.parse(frame.data));
-        if (!item) continue;
-        // Advance the session, so that later reads reflect this item.
-        if (!session.cluster || session.cluster === feed.cluster) {
-          session.offset = Math.max(session.offset, item.offset);
-        }
-        yield item;
-        feed.consumed?.();
-      }
-      throw new Error('the stream has ended');
-    } catch (error) {
-      connection.close();
-      if (feed.at !== from) reconnector.advanced();
-      const reopens = error === REOPEN || connection.signal.reason === PAGE_LEFT
-        || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
-      if (!reopens) await abortable(reconnector.recover(connection.node, error), signal);
-    } finally {
-      connection.close();
-    }
-  }
-}
-
-/**
- * Returns the items of `open` as a generator whose `return` and `throw` take effect at once, and end a pending `next`.
- * An ordinary generator would first wait for its next item, which may never come.
- * @type {<T>(caller: Caller, open: (caller: Caller) => AsyncGenerator<T, void>) => AsyncGenerator<T, void>}
- */
-function stoppable(caller, open) {
-  const { signal } = caller.options, controller = new AbortController();
-  const items = open(caller.with({ signal: controller.signal }));
-  const abort = () => controller.abort(signal?.reason);
-  async function* relay() {
-    signal?.throwIfAborted();
-    signal?.addEventListener('abort', abort);
-    try {
-      for await (const item of items) yield item;
-    } catch (error) {
-      if (error !== STOPPED) throw error;
-    } finally {
-      signal?.removeEventListener('abort', abort);
-    }
-  }
-  return beforeExit(relay(), () => controller.abort(STOPPED));
-}
-
-/** Makes `return` and `throw` of a generator call `stop` at once, even if a `next` is pending.
- *  @type {<T>(generator: AsyncGenerator<T, void>, stop: () => void) => AsyncGenerator<T, void>} */
-function beforeExit(generator, stop) {
-  for (const name of /** @type {const} */ (['return', 'throw'])) {
-    const finish = generator[name].bind(generator);
-    generator[name] = (/** @type {any} */ value) => {
-      stop();
-      return finish(value);
-    };
-  }
-  return generator;
-}
-
 // Live queries.
 
 /**
@@ -3420,10 +4041,6 @@ function beforeExit(generator, stop) {
  * @property {number} offset
  * @property {T[]} results one for each statement
  */
-
-/** How far the loop over a live query may fall behind. The node cannot skip the results that wait in the network's
- *  buffers, so the client then opens another connection, which begins with the current result. */
-const MAX_LIVE_LAG = 1000;
 
 /** Implements `KissVDB.live`.
  *  @type {(caller: Caller, sql: string, params: Params) => AsyncGenerator<{offset: number, rows: any[]}, void>} */
@@ -3446,69 +4063,9 @@ async function* liveRows(caller, statements) {
 
 /** Implements `KissVDB.liveCall`.
  *  @type {(caller: Caller, body: object) => AsyncGenerator<LiveResults<any>, void>} */
-function liveResults(caller, body) { return subscribe(caller, 'POST', LIVE_PATH, new LiveCursor(caller, body)); }
-
-/** The Feed of a live query. */
-class LiveCursor {
-  #caller;
-  #body;
-  /** @type {any[]} The latest result of each statement. */
-  #results = [];
-  /** Estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while the
-   *  loop waits. */
-  #lag = 0;
-  /** When the loop last began to run its body or to wait. */
-  #since = 0;
-  /** The offset of the latest results. */
-  at = 0;
-  cluster = '';
-
-  /**
-   * @param {Caller} caller
-   * @param {object} body
-   */
-  constructor(caller, body) {
-    this.#caller = caller;
-    this.#body = new Literal(stringify(body)); // Encode the body now, because the caller may change it afterwards.
-  }
-
-  call() {
-    const { session, requiredOffset } = this.#caller;
-    const reached = session.cluster === this.cluster ? this.at : 0; // The offsets of another cluster do not carry over.
-    return { reads: true, body: this.#body, query: { min_offset: Math.max(requiredOffset, reached) } };
-  }
-
-  idleTimeout() { return IDLE_TIMEOUT; }
-
-  /** @param {Headers} headers */
-  opened(headers) {
-    const cluster = headers.get('Kiss-Cluster') ?? '';
-    if (cluster !== this.cluster) this.at = 0;
-    this.cluster = cluster;
-    this.#lag = 0;
-  }
-
-  /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
-  advance({ event }, data) {
-    if (event === 'error') throw new KissVDBError(data, { status: data.error === 'forbidden' ? 403 : 400 });
-    if (!this.cluster) throw new Error('the node has not joined a cluster yet');
-    if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
-    this.#lag = Math.max(0, this.#lag - this.#lap());
-    if (this.#lag > MAX_LIVE_LAG) throw REOPEN;
-    const { offset, results } = /** @type {LiveResults<any>} */ (data);
-    this.at = offset;
-    this.#results = results.map((result, i) => result ?? this.#results[i]);
-    return { offset, results: [...this.#results] };
-  }
-
-  consumed() { this.#lag += this.#lap(); }
-
-  /** Returns the time since its previous call. */
-  #lap() {
-    const since = this.#since;
-    this.#since = performance.now();
-    return this.#since - since;
-  }
+function liveResults(caller, body) {
+  const shares = hasFewSockets(caller.nodes.current) && caller.options.combine !== false && mayBundle(body);
+  return shares ? followPooled(caller, body) : subscribe(caller, 'POST', LIVE_PATH, new LiveCursor(caller, body));
 }
 
 // Locks. docs/RECIPES.md describes their layout.
@@ -3850,6 +4407,12 @@ class Nodes {
   }
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
+
+  /** The URLs of all known nodes. */
+  get urls() { return this.#all.map(node => node.url); }
+
+  /** The number of nodes that are ready, respond and are not stale, as far as is known. */
+  get usable() { return this.#all.filter(isUsable).length; }
 
   /** Returns the node for the next attempt of a read, given its number of failures so far. If there is a choice, it
    *  passes over the nodes that were overloaded for this read.

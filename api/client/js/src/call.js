@@ -74,7 +74,8 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
  * @property {{cluster: string, members: {id: string, url?: string, urls?: string[]}[]}} [membership] a result of
  *   `cluster()` from which to learn the nodes, for a client whose token may not read the cluster
- * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
+ * @property {boolean} [combine] let concurrent gets, puts and deletes share requests, and let live queries share
+ *   connections if a browser has too few; true by default
  * @property {boolean} [drafts] let a node answer the statements of an SQL transaction before replicating them; true
  *   by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the

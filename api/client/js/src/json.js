@@ -109,3 +109,25 @@ export function parseCounters(text) {
   });
   return parsed;
 }
+
+/** Parses an event of a live query, but leaves each element of `results` as its JSON text, unless it is null.
+ *  @type {(text: string) => any} */
+export function parseResultTexts(text) {
+  /** @type {(string | null)[]} */ const results = [];
+  let depth = 0, name = '', start = 0, rest = '', copied = 0;
+  for (const { 0: token, index = 0 } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|null/g)) {
+    if (token === ']' || token === '}') depth--;
+    if (depth === 1 && token.startsWith('"')) name = token;
+    if (depth === 2 && name === '"results"') {
+      if (token === 'null') results.push(null);
+      if (token === '{') start = index;
+      if (token === '}') {
+        results.push(text.slice(start, index + 1));
+        rest += `${text.slice(copied, start)}0`;
+        copied = index + 1;
+      }
+    }
+    if (token === '[' || token === '{') depth++;
+  }
+  return { ...JSON.parse(rest + text.slice(copied)), results };
+}

@@ -1,12 +1,14 @@
 // Live queries.
 
-import { IDLE_TIMEOUT } from './body.js';
 import { checkOptions } from './check.js';
-import { KissVDBError, invalid } from './error.js';
-import { Literal, stringify } from './json.js';
+import { invalid } from './error.js';
+import { LiveCursor } from './livecursor.js';
+import { mayBundle } from './member.js';
+import { followPooled } from './pool.js';
 import { LIVE_PATH } from './reconnector.js';
+import { hasFewSockets } from './sockets.js';
 import { EXACT, decodeRows } from './sql.js';
-import { REOPEN, subscribe } from './subscription.js';
+import { subscribe } from './subscription.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./sql.js').Params} Params */
@@ -17,10 +19,6 @@ import { REOPEN, subscribe } from './subscription.js';
  * @property {number} offset
  * @property {T[]} results one for each statement
  */
-
-/** How far the loop over a live query may fall behind. The node cannot skip the results that wait in the network's
- *  buffers, so the client then opens another connection, which begins with the current result. */
-const MAX_LIVE_LAG = 1000;
 
 /** Implements `KissVDB.live`.
  *  @type {(caller: Caller, sql: string, params: Params) => AsyncGenerator<{offset: number, rows: any[]}, void>} */
@@ -43,67 +41,7 @@ export async function* liveRows(caller, statements) {
 
 /** Implements `KissVDB.liveCall`.
  *  @type {(caller: Caller, body: object) => AsyncGenerator<LiveResults<any>, void>} */
-export function liveResults(caller, body) { return subscribe(caller, 'POST', LIVE_PATH, new LiveCursor(caller, body)); }
-
-/** The Feed of a live query. */
-class LiveCursor {
-  #caller;
-  #body;
-  /** @type {any[]} The latest result of each statement. */
-  #results = [];
-  /** Estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while the
-   *  loop waits. */
-  #lag = 0;
-  /** When the loop last began to run its body or to wait. */
-  #since = 0;
-  /** The offset of the latest results. */
-  at = 0;
-  cluster = '';
-
-  /**
-   * @param {Caller} caller
-   * @param {object} body
-   */
-  constructor(caller, body) {
-    this.#caller = caller;
-    this.#body = new Literal(stringify(body)); // Encode the body now, because the caller may change it afterwards.
-  }
-
-  call() {
-    const { session, requiredOffset } = this.#caller;
-    const reached = session.cluster === this.cluster ? this.at : 0; // The offsets of another cluster do not carry over.
-    return { reads: true, body: this.#body, query: { min_offset: Math.max(requiredOffset, reached) } };
-  }
-
-  idleTimeout() { return IDLE_TIMEOUT; }
-
-  /** @param {Headers} headers */
-  opened(headers) {
-    const cluster = headers.get('Kiss-Cluster') ?? '';
-    if (cluster !== this.cluster) this.at = 0;
-    this.cluster = cluster;
-    this.#lag = 0;
-  }
-
-  /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
-  advance({ event }, data) {
-    if (event === 'error') throw new KissVDBError(data, { status: data.error === 'forbidden' ? 403 : 400 });
-    if (!this.cluster) throw new Error('the node has not joined a cluster yet');
-    if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
-    this.#lag = Math.max(0, this.#lag - this.#lap());
-    if (this.#lag > MAX_LIVE_LAG) throw REOPEN;
-    const { offset, results } = /** @type {LiveResults<any>} */ (data);
-    this.at = offset;
-    this.#results = results.map((result, i) => result ?? this.#results[i]);
-    return { offset, results: [...this.#results] };
-  }
-
-  consumed() { this.#lag += this.#lap(); }
-
-  /** Returns the time since its previous call. */
-  #lap() {
-    const since = this.#since;
-    this.#since = performance.now();
-    return this.#since - since;
-  }
+export function liveResults(caller, body) {
+  const shares = hasFewSockets(caller.nodes.current) && caller.options.combine !== false && mayBundle(body);
+  return shares ? followPooled(caller, body) : subscribe(caller, 'POST', LIVE_PATH, new LiveCursor(caller, body));
 }

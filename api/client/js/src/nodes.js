@@ -91,6 +91,12 @@ export class Nodes {
 
   get #all() { return [...this.#configured, ...this.#discovered]; }
 
+  /** The URLs of all known nodes. */
+  get urls() { return this.#all.map(node => node.url); }
+
+  /** The number of nodes that are ready, respond and are not stale, as far as is known. */
+  get usable() { return this.#all.filter(isUsable).length; }
+
   /** Returns the node for the next attempt of a read, given its number of failures so far. If there is a choice, it
    *  passes over the nodes that were overloaded for this read.
    *  @type {(failures: number, overloaded: Node[]) => Node} */

@@ -11,7 +11,14 @@ import { sleep } from './wait.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./credential.js').User} User */
 /** @typedef {import('./nodes.js').Node} Node */
+
+/**
+ * @typedef {object} Handover the state with which a subscription takes over live queries that have begun elsewhere
+ * @property {string} token is used in place of the program's current token, until a node has accepted or refused it
+ * @property {boolean} accepted whether a node has accepted these queries before
+ */
 
 export const LIVE_PATH = '/v1/sql/live';
 
@@ -36,6 +43,8 @@ export class Reconnector {
   /** When the stream stops waiting for the token's limit on open streams, if no node has accepted it. */
   #openBy;
   #accepted = false;
+  /** Whether a node has accepted one of these connections, as opposed to one before a handover. */
+  #wasOpen = false;
   /** When the current connection was accepted, if its node was stale. */
   #staleSince = -Infinity;
   /** The number of pauses since a node that was not stale has accepted the stream. */
@@ -49,17 +58,25 @@ export class Reconnector {
    * @param {Caller} caller
    * @param {string} method
    * @param {string} path
+   * @param {Handover} [handover]
    */
-  constructor(caller, method, path) {
+  constructor(caller, method, path, handover) {
     this.#caller = caller;
     this.#method = method;
     this.#path = path;
-    this.#credential = this.#newCredential();
+    this.#credential = this.#newCredential(handover && { token: Promise.resolve(handover.token) });
     this.#route = new Route(caller, 'pinned');
     // Until a node has accepted a live query, it is retried only as long as any other query.
     const patience = new Patience(path === LIVE_PATH ? caller.options.retry_ms : undefined);
     this.#retry = caller.retryPolicy(this.#route, false, patience);
     this.#openBy = Date.now() + (caller.options.retry_ms ?? 0);
+    if (handover?.accepted) this.#accept();
+  }
+
+  /** Returns the token for the first connection. It waits while the user is away from the web page. */
+  async firstToken() {
+    await thisPage.shown(this.#caller.options.signal);
+    return this.#credential.token();
   }
 
   /** Builds the request for the next connection. It waits while the user is away from the web page.
@@ -67,15 +84,16 @@ export class Reconnector {
   async request(call) {
     await thisPage.shown(this.#caller.options.signal);
     // A stream that has been open reconnects with the program's current token.
-    if (this.#accepted && !this.#replaced) this.#credential = this.#newCredential();
+    if (this.#wasOpen && !this.#replaced) this.#credential = this.#newCredential();
     this.#replaced = false;
     this.#request = this.#caller.request(this.#method, this.#path, call);
     await this.#credential.authorize(this.#request.init.headers);
     return this.#request;
   }
 
-  #newCredential() {
-    const { options, user } = this.#caller;
+  /** @param {User} [first] supplies the first token, unless all calls act for one user */
+  #newCredential(first) {
+    const { options, user = first } = this.#caller;
     return new Credential({ ...options, key: () => this.#fetchToken() }, user);
   }
 
@@ -103,12 +121,17 @@ export class Reconnector {
   /** Records that a node has accepted the stream.
    *  @param {Headers} headers */
   opened(headers) {
-    if (!this.#accepted) this.advanced();
-    this.#accepted = true;
+    if (!this.#accepted) this.#accept();
+    this.#wasOpen = true;
     this.#unsupportedSince = undefined;
     this.#route.restart();
     if (isStale(headers)) this.#staleSince = performance.now();
     else this.#breaks = 0;
+  }
+
+  #accept() {
+    this.#accepted = true;
+    this.advanced();
   }
 
   /** Records that a connection has made progress, which resets the backoff and lifts the time limit for retries. */

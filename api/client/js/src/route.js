@@ -69,7 +69,7 @@ export class Route {
    *  fewest streams, so that other requests still get a connection. The caller may have `chosen` a node itself.
    *  @type {(interval: number, chosen?: Node) => Promise<Connection>} */
   async connectStream(interval, chosen) {
-    if (chosen) return occupySocket(this.#watch(chosen, interval, Infinity, true));
+    if (chosen) return occupySocket(this.#watch(chosen, interval, Infinity, true), this.#caller);
     const { nodes } = this.#caller;
     /** @type {Node[]} */ let others = [];
     if (occupiedSockets(nodes.current) > 0) {
@@ -78,7 +78,7 @@ export class Route {
     }
     // Nothing is awaited between choosing and counting, so streams that start together see each other's choices.
     const [node] = [...others, nodes.current].sort((a, b) => occupiedSockets(a) - occupiedSockets(b));
-    return occupySocket(this.#watch(node, interval, Infinity, true));
+    return occupySocket(this.#watch(node, interval, Infinity, true), this.#caller);
   }
 
   /** Returns the nodes to try in place of a node that lacks a route. They end with that node, because it may be a proxy.

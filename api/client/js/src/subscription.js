@@ -9,6 +9,7 @@ import { abortable } from './wait.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./reconnector.js').Handover} Handover */
 
 /** Ends a connection without marking its node as failed. */
 export const REOPEN = new Error('the stream must be opened again');
@@ -24,16 +25,18 @@ const STOPPED = new Error('the consumer has ended the stream');
  * @property {(headers: Headers, credential: string) => void} opened records that a node has accepted a connection
  * @property {(frame: Record<string, string>, data: any) => T | undefined} advance returns the item of a frame, if any
  * @property {() => void} [consumed] records that the consumer has asked for the next item
+ * @property {(error: unknown) => void} [broken] records that a connection, or an attempt to open one, has failed;
+ *   it may throw to end the subscription
  * @property {() => number} idleTimeout returns how long the connection may be silent; if a timeout below IDLE_TIMEOUT
  *   passes, the node does not count as failed
  */
 
 /** Yields the items of a feed, failing over from node to node, until an error is final.
- *  @type {<T extends {offset: number}>(caller: Caller, method: string, path: string, feed: Feed<T>)
- *    => AsyncGenerator<T, void>} */
-export async function* subscribe(caller, method, path, feed) {
+ *  @type {<T extends {offset: number}>(caller: Caller, method: string, path: string, feed: Feed<T>,
+ *    handover?: Handover) => AsyncGenerator<T, void>} */
+export async function* subscribe(caller, method, path, feed, handover = undefined) {
   const { session, options: { signal } } = caller;
-  for (const reconnector = new Reconnector(caller, method, path); ;) {
+  for (const reconnector = new Reconnector(caller, method, path, handover); ;) {
     const from = feed.at;
     const request = await reconnector.request(feed.call());
     const connection = await reconnector.connect();
@@ -58,6 +61,7 @@ export async function* subscribe(caller, method, path, feed) {
       throw new Error('the stream has ended');
     } catch (error) {
       connection.close();
+      feed.broken?.(error);
       if (feed.at !== from) reconnector.advanced();
       const reopens = error === REOPEN || connection.signal.reason === PAGE_LEFT
         || (error === IDLE && feed.idleTimeout() !== IDLE_TIMEOUT);
