@@ -117,6 +117,7 @@ var floorPlan = map[string][]string{
 	"e2e/thirdparty/models":     {},
 	"e2e/thirdparty/orms":       {},
 	"e2e/thirdparty/packages":   {},
+	"e2e/thirdparty/react":      {},
 	"e2e/thirdparty/recipes":    {},
 	"e2e/upgrade":               {},
 	"e2e/web":                   {},
@@ -336,6 +337,7 @@ var testImports = map[string][]string{
 	},
 	"e2e/thirdparty/orms":     {"e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/thirdparty/packages": {"e2e/harness", "e2e/thirdparty"},
+	"e2e/thirdparty/react":    {"api/access", "e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "e2e/thirdparty"},
 	"e2e/thirdparty/recipes":  {"e2e/harness", "e2e/thirdparty", "internal/ports"},
 	"e2e/upgrade": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
