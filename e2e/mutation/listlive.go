@@ -30,7 +30,7 @@ var liveMutations = []mutation{
 		file:   "fsm/sqlite/writer.go",
 		old:    "func (w *writer) commitChore() error {\n",
 		new:    "func (w *writer) commitChore() error {\n	journal := w.journal\n	w.journal = &watch.Journal{}\n	defer func() { w.journal = journal }()\n",
-		by:     test("fsm/sqlite", "TestBasisNoticesEveryChange"), says: missedEntry,
+		by:     check{pkg: "fsm/sqlite", name: "TestBasisNoticesEveryChange", args: "-basis-seeds 10"}, says: missedEntry,
 	},
 	{
 		name:   "live-misses-removed-page",

@@ -66,7 +66,7 @@ var pagedWrites = []string{
 	"DELETE FROM words WHERE rowid % 100 = {100}",
 	"REPLACE INTO boxes SELECT {450}, value, value + {9} FROM (SELECT {400} AS value)",
 	"DELETE FROM boxes WHERE id / 20 = {20}",
-	"DELETE FROM filler WHERE rowid % 4 = {4}",
+	"DELETE FROM filler WHERE rowid % 10 = {10}",
 	// These statements fail after they have changed rows, and the second rolls back the whole transaction of the entry.
 	"UPDATE clustered SET v = {9} WHERE owner = {40}; INSERT INTO long(id) VALUES (0)",
 	"UPDATE plain SET v = {9} WHERE owner = {40}; INSERT OR ROLLBACK INTO long(id) VALUES (0)",
@@ -131,7 +131,7 @@ func followRandomWrites(t *testing.T, w *twin, seed uint64) {
 	for index := uint64(2); index < entries; index++ {
 		w.answered.Reset()
 		w.applyPagedWrites(rng, index)
-		if rng.IntN(10) == 0 {
+		if rng.IntN(4) == 0 {
 			vacuumed += w.vacuum()
 		}
 		for _, q := range queries {
@@ -148,7 +148,7 @@ func followRandomWrites(t *testing.T, w *twin, seed uint64) {
 			}
 			q.stop()
 			q.rows, q.basis = rows, basis
-			if q.stop = func() {}; rng.IntN(2) == 0 { // The journal has another method for a basis with waiters.
+			if q.stop = func() {}; index%2 == 0 { // The journal has another method for a basis with waiters.
 				q.stop = basis.Notify(make(chan struct{}, 1))
 			}
 		}
