@@ -3295,45 +3295,50 @@ function packMembers(members, groups = []) {
   return packed;
 }
 
-/** Reduces the number of groups to `limit`, or as far as possible. It leaves as many groups as it can unchanged,
- *  especially those that are `open`, and those whose member is alone.
- *  @type {(groups: Member[][], limit: number, open: (group: Member[]) => boolean) => Member[][]} */
-function mergeGroups(groups, limit, open) {
+/** Reduces the number of groups to `limit`, or as far as possible. It changes the groups whose `burden` is lowest, and as
+ *  few groups as it can.
+ *  @type {(groups: Member[][], limit: number, burden: (group: Member[]) => number) => Member[][]} */
+function mergeGroups(groups, limit, burden) {
   let merged = [...groups].reverse();
   while (merged.length > limit) {
-    const fewer = dissolveGroup(merged, open);
+    const fewer = dissolveGroup(merged, burden);
     if (!fewer) break;
     merged = fewer;
   }
   return merged;
 }
 
-/** Distributes the smallest group for which the other groups have room. It returns undefined if there is none.
- *  @type {(groups: Member[][], open: (group: Member[]) => boolean) => Member[][] | undefined} */
-function dissolveGroup(groups, open) {
-  const fullestFirst = [...groups].sort((a, b) => b.length - a.length);
-  const hosts = [...fullestFirst.filter(group => !open(group)), ...fullestFirst.filter(open)];
-  for (const group of [...hosts].sort((a, b) => a.length - b.length)) {
+/** Distributes one group among the others, which it fills one by one. It returns undefined if they have room for none.
+ *  @type {(groups: Member[][], burden: (group: Member[]) => number) => Member[][] | undefined} */
+function dissolveGroup(groups, burden) {
+  const rated = groups.map(group => ({ group, burden: burden(group) }));
+  const sorted = (/** @type {1 | -1} */ byLength) => [...rated]
+    .sort((a, b) => a.burden - b.burden || byLength * (a.group.length - b.group.length)).map(({ group }) => group);
+  const hosts = sorted(-1);
+  for (const group of sorted(1)) {
     const fewer = packMembers(group, hosts.filter(host => host !== group));
     if (fewer.length < groups.length) return fewer;
   }
   return undefined;
 }
 
-/** Returns the members that must end so that the others fit into `limit` groups, or into one group for each kind. These
- *  are the members with the largest results, or the newest members if the statements are too many at any size.
+/** Returns the members that must end so that the others fit into `limit` groups. These are the newest members if the
+ *  statements or their kinds are too many at any size, and then the members with the largest results.
  *  @type {(members: Member[], limit: number) => Member[]} */
 function surplusOf(members, limit) {
-  const kept = new Set(members);
-  for (let groups; (groups = packMembers([...kept])).length > limit;) {
-    const kinds = groups.map(([{ kind }]) => kind);
-    const crowded = [...kept].filter(({ kind }) => kinds.indexOf(kind) !== kinds.lastIndexOf(kind));
-    if (!crowded.length) break;
-    const emptied = /** @type {Member[]} */ ([...kept].map(member => ({ ...member, size: 0 })));
-    if (packMembers(emptied).length <= Math.max(limit, new Set(kinds).size)) crowded.sort((a, b) => a.size - b.size);
-    kept.delete(crowded[crowded.length - 1]);
+  /** @type {Member[]} */ let kept = [];
+  for (const member of members) {
+    const emptied = /** @type {Member[]} */ ([...kept, member].map(other => ({ ...other, size: 0 })));
+    if (packMembers(emptied).length <= limit) kept.push(member);
   }
-  return members.filter(member => !kept.has(member));
+  for (let groups; (groups = packMembers(kept)).length > limit;) {
+    // Only a kind with several groups can free a connection by becoming smaller.
+    const kinds = groups.map(([{ kind }]) => kind);
+    const crowded = kept.filter(({ kind }) => kinds.indexOf(kind) !== kinds.lastIndexOf(kind));
+    const largest = crowded.sort((a, b) => a.size - b.size).pop();
+    kept = kept.filter(member => member !== largest);
+  }
+  return members.filter(member => !kept.includes(member));
 }
 
 // One connection that serves several live queries.
@@ -3351,8 +3356,9 @@ class Bundle {
   #controller = new AbortController();
   /** Whether the bundle is waiting for a node's first answer. If it were replaced now, its members might never get one. */
   busy = true;
-  /** Whether the bundle is waiting because its token may open no more streams. */
-  throttled = false;
+  #began = performance.now();
+  /** @type {number | undefined} When the first results have arrived. */
+  #answered;
 
   /**
    * @param {Member[]} members
@@ -3371,6 +3377,9 @@ class Bundle {
   /** Whether the node still runs the statements of a member that has ended. */
   get hasVacancy() { return this.#members.some(member => member.ended); }
 
+  /** How long the first results have taken, or have taken so far, in ms. */
+  get delay() { return (this.#answered ?? performance.now()) - this.#began; }
+
   get closed() { return this.#controller.signal.aborted; }
 
   close() {
@@ -3381,6 +3390,7 @@ class Bundle {
   async #run() {
     try {
       for await (const _ of this.#follow(this.#members)) {
+        this.#answered ??= performance.now();
         this.#members.forEach(member => { member.unexplained = 0; });
         this.#settle();
       }
@@ -3423,7 +3433,6 @@ class Bundle {
       opened: (/** @type {Headers} */ headers, authorization = '') => {
         open(headers);
         wasOpen = true;
-        this.throttled = false;
         for (const member of this.closed ? [] : members) {
           member.accepted = true;
           member.actAs(authorization.replace(/^Bearer /, ''));
@@ -3434,7 +3443,6 @@ class Bundle {
         // A forbidden CALL is retried with another token, which must not become the token of the other members.
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
-        this.throttled = error instanceof KissVDBError && error.message.includes('(rate.streams)');
         if (wasOpen) members.forEach(member => { member.repeats = true; });
         this.#settle();
       },
@@ -3474,8 +3482,10 @@ class Bundle {
 
 // The live queries of a client whose browser has few connections. See decision 64.
 
-/** Live queries begin to share connections when the page would have more streams than this on one node. */
-const FEW_STREAMS = 3;
+/** Once live queries must share connections, the page aims at this many streams for each node, and for at least two. */
+const FEW_STREAMS = 2;
+/** A connection counts as cheap to open again if that takes less than CHEAP_DELAY ms, at the usual rate of a token. */
+const CHEAP_DELAY = 100, BYTES_PER_MS = 1_000;
 /** How long a node may go on running the statements of a member that has ended, in ms. A new member often takes its
  *  place within this time, so that the connection is opened only once. */
 const VACANCY_TIMEOUT = 1_000;
@@ -3554,19 +3564,29 @@ class LivePool {
     return socketOwners(this.#nodes.urls).filter(owner => !this.#bundles.some(({ caller }) => caller === owner)).length;
   }
 
-  /** The number of connections beyond which the members share them. They must be few even after the loss of a node. */
+  /** The number of connections beyond which the members share them. They share none for as long as each node would have
+   *  a free connection, even after the loss of another node. */
   get #target() {
-    const few = FEW_STREAMS * Math.max(this.#nodes.usable - 1, 1) - this.#foreign;
-    const admitted = this.#bundles.filter(bundle => !bundle.throttled).length;
-    return admitted < this.#bundles.length ? Math.min(few, admitted) : few;
+    const { usable } = this.#nodes, foreign = this.#foreign;
+    const ample = (SOCKETS_PER_NODE - 1) * Math.max(usable - 1, 1) - foreign;
+    return this.#members.length <= ample ? ample : FEW_STREAMS * Math.max(usable, 2) - foreign;
   }
+
+  /** Rates the harm of changing a group, which repeats its results and makes its members wait for each other. Among groups
+   *  of a similar cost, those that need a connection anyway have the lowest burden.
+   *  @type {(group: Member[]) => number} */
+  #burden = group => {
+    const delays = this.#bundles.filter(({ members }) => members.includes(group[0])).map(({ delay }) => delay);
+    const cost = Math.max(0, ...delays) + group.reduce((sum, { size }) => sum + size, 0) / BYTES_PER_MS;
+    return Math.floor(Math.log2(1 + cost / CHEAP_DELAY)) + (this.#bundleOf(group) ? 0.5 : 0);
+  };
 
   /** Returns how many connections the members may take on a number of nodes. Each node keeps one for other requests,
    *  unless all members could have a connection of their own.
    *  @param {number} nodes */
   #capacity(nodes) {
     const free = SOCKETS_PER_NODE * nodes - this.#foreign;
-    return this.#members.length <= free ? free : free - nodes;
+    return Math.max(this.#members.length <= free ? free : free - nodes, 1);
   }
 
   /** Returns the number of healthy nodes. During an outage, it counts all nodes, because they may return. */
@@ -3583,7 +3603,7 @@ class LivePool {
   #plan(nodes) {
     this.#members = this.#members.filter(member => !member.ended);
     this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
-    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, group => !!this.#bundleOf(group));
+    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#burden);
     const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
     // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
     if (groups.length <= capacity || needed.length === this.#bundles.length) return { groups, surplus: [], tight: false };
@@ -3629,8 +3649,8 @@ class LivePool {
 
 function noRoomError() {
   const message = "the page's live queries do not fit into the browser's connections: over plain HTTP, it has six to each "
-    + 'node, one stays free for requests, and each carries 16 statements with 1 MiB of results together; ask for fewer '
-    + 'rows with LIMIT, end some live queries or views, or use HTTPS';
+    + 'node, one stays free for requests, each view takes one, and the others carry 16 statements of one client and user '
+    + 'with 1 MiB of results; end some live queries or views, make large results smaller with LIMIT, or use HTTPS';
   return new KissVDBError({ error: 'sqlite_error', message, sqlite_code: 'SQLITE_TOOBIG' });
 }
 

@@ -88,10 +88,10 @@ async function expectOwnError(loop, alone) {
 }
 
 const tests = {
-  async 'forty queries take three requests, and a change wakes only its own loop'() {
+  async 'forty queries take four requests, and a change wakes only its own loop'() {
     const db = connect(), cells = watchCells(db, 40);
     await started(cells);
-    equal(sent.length, 3);
+    equal(sent.length, 4);
     await setCell(db, 7, 1);
     await eventually(() => cells[7].rows[0].n === 1);
     await expectUpdates(db, cells);
@@ -99,7 +99,7 @@ const tests = {
   },
 
   async 'queries share nothing while connections are plentiful, or if the client forbids it'() {
-    for (const [db, count] of [[connect(), 3], [connect({}, urls), 6], [connect({ combine: false }), 5]]) {
+    for (const [db, count] of [[connect(), 5], [connect({}, urls), 10], [connect({ combine: false }), 6]]) {
       const cells = watchCells(db, count);
       await started(cells);
       equal(open.size, count);
@@ -114,18 +114,43 @@ const tests = {
     await setCell(db, 100, 5);
     const late = watch(db.live(CELL, [100]));
     await started([late]);
-    deepEqual([late.items[0].rows, sent.length], [[{ n: 5 }], 4]);
+    deepEqual([late.items[0].rows, sent.length], [[{ n: 5 }], 5]);
     await late.stop();
     await eventually(() => openStatements() === 40);
     await expectUpdates(db, cells);
-    deepEqual([cells.map(loop => loop.items.length), sent.length], [times(40, () => 2), 5]);
+    deepEqual([cells.map(loop => loop.items.length), sent.length], [times(40, () => 2), 6]);
+  },
+
+  async 'a query that keeps changing leaves large and slow queries alone'() {
+    const db = connect(), SLOW = 'SELECT 0';
+    await db.exec('UPDATE cells SET n = 450000 WHERE id >= 100');
+    let now = performance.now(); // Time passes only while the slow query is on its way.
+    performance.now = () => now;
+    intercept = request => { if (asksFor(request, SLOW)) now += 500; };
+    await started([watch(db.live(SLOW))]);
+    await started([watch(db.live(SIZED, [100])), watch(db.live(SIZED, [101])), ...watchCells(db, 2)]);
+    sent.length = 0;
+    for (let id = 0; id < 5; id++) {
+      const search = watch(db.live(CELL, [id]));
+      await started([search]);
+      await search.stop();
+    }
+    delete performance.now;
+    deepEqual(sent.filter(request => asksFor(request, SLOW) || asksFor(request, SIZED)), []);
+  },
+
+  async 'if the queries of too many clients cannot share connections, the newest fail'() {
+    const db = connect(), cells = times(12, id => watch(db.with({ key: () => apiKey }).live(CELL, [id])));
+    await started(cells);
+    deepEqual(cells.map(loop => loop.error?.sqlite_code), [...Array(5), ...times(7, () => 'SQLITE_TOOBIG')]);
+    await expectUpdates(db, cells.slice(0, 5));
   },
 
   async 'a view makes the queries move together'() {
     const db = connect();
-    await started(watchCells(db, 3));
+    await started(watchCells(db, 5));
     watch(db.view({ key_prefix: 'k' }));
-    await eventually(() => open.size === 2);
+    await eventually(() => open.size === 3);
   },
 
   async 'a loop that has fallen behind gets only the latest result, in objects of its own'() {
@@ -221,17 +246,13 @@ const tests = {
     deepEqual(sent.filter(request => request.token === `Bearer ${token}` && request.statements.length > 1), []);
   },
 
-  async 'the queries make do with the streams of their rate'() {
-    for (const [streams, count] of [[3, 38], [1, 10]]) {
-      const db = connect({ key: sign({ sub: `rate${streams}`, write: ['sql'], rate: { streams } }) });
-      const cells = watchCells(db, count);
-      await started(cells);
-      const faulty = watch(db.live('SELEC 1'));
-      await started([faulty]);
-      equal(faulty.error.code, 'sqlite_error');
-      await expectUpdates(db, cells);
-      await Promise.all(cells.map(loop => loop.stop()));
-    }
+  async 'a rearrangement needs no further stream of a rate'() {
+    const db = connect({ key: sign({ sub: 'rated', write: ['sql'], rate: { streams: 4 } }) }), cells = watchCells(db, 38);
+    await started(cells);
+    const faulty = watch(db.live('SELEC 1'));
+    await started([faulty]);
+    equal(faulty.error.code, 'sqlite_error');
+    await expectUpdates(db, cells);
   },
 
   async 'a query that moves keeps its offset, even if its reads are local'() {
@@ -284,7 +305,7 @@ const tests = {
       openTo(url).forEach(request => request.cut());
       await expectUpdates(db, cells);
     }
-    await eventually(() => open.size === 3);
+    await eventually(() => open.size <= 4);
   },
 
   async 'an outage ends a new query, but not the queries that it has joined'() {

@@ -6,7 +6,10 @@
  * @module
  */
 
-import { useEffect, useMemo, useState } from 'react';
+import { useEffect, useMemo, useRef, useState } from 'react';
+
+/** How many results in a row may arrive only to find that their own render has changed the arguments. */
+const MAX_UNSHOWN = 20;
 
 /**
  * @template [T=Record<string, any>]
@@ -30,21 +33,30 @@ export function useLive(db, sql, params = []) {
   // This object also identifies the arguments, so that the state of earlier arguments is never returned.
   const initial = useMemo(() => ({ rows: [], error: undefined, loading: true }), [db, sql, fingerprint(params)]);
   const [latest, setLatest] = useState({ initial, live: /** @type {Live<any>} */ (initial) });
+  const live = latest.initial === initial ? latest.live : initial;
+  const unshown = useRef(0);
   useEffect(() => {
+    if (unshown.current > MAX_UNSHOWN) {
+      throw new Error('the arguments of useLive change in every render, so it would load forever: create the client, also '
+        + 'one from db.with(), and values such as Date.now() outside the component or in useMemo');
+    }
     const changes = db.live(sql, params);
-    let mounted = true;
+    let mounted = true, answered = false;
     /** @type {(rows: object[], error: Error | undefined) => void} */
     const show = (rows, error) => {
+      answered = true;
       if (mounted) setLatest({ initial, live: { rows, error, loading: false } });
     };
     const follow = async () => { for await (const { rows } of changes) show(rows, undefined); };
     follow().catch(error => show([], error));
     return () => {
       mounted = false;
+      unshown.current = answered ? unshown.current + 1 : 0;
       changes.return();
     };
   }, [initial]);
-  return latest.initial === initial ? latest.live : initial;
+  useEffect(() => { if (!live.loading) unshown.current = 0; }, [live]);
+  return live;
 }
 
 /** Returns a string that is equal for parameters of equal types and values. The order of their names does not matter.

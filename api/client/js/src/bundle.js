@@ -23,8 +23,9 @@ export class Bundle {
   #controller = new AbortController();
   /** Whether the bundle is waiting for a node's first answer. If it were replaced now, its members might never get one. */
   busy = true;
-  /** Whether the bundle is waiting because its token may open no more streams. */
-  throttled = false;
+  #began = performance.now();
+  /** @type {number | undefined} When the first results have arrived. */
+  #answered;
 
   /**
    * @param {Member[]} members
@@ -43,6 +44,9 @@ export class Bundle {
   /** Whether the node still runs the statements of a member that has ended. */
   get hasVacancy() { return this.#members.some(member => member.ended); }
 
+  /** How long the first results have taken, or have taken so far, in ms. */
+  get delay() { return (this.#answered ?? performance.now()) - this.#began; }
+
   get closed() { return this.#controller.signal.aborted; }
 
   close() {
@@ -53,6 +57,7 @@ export class Bundle {
   async #run() {
     try {
       for await (const _ of this.#follow(this.#members)) {
+        this.#answered ??= performance.now();
         this.#members.forEach(member => { member.unexplained = 0; });
         this.#settle();
       }
@@ -95,7 +100,6 @@ export class Bundle {
       opened: (/** @type {Headers} */ headers, authorization = '') => {
         open(headers);
         wasOpen = true;
-        this.throttled = false;
         for (const member of this.closed ? [] : members) {
           member.accepted = true;
           member.actAs(authorization.replace(/^Bearer /, ''));
@@ -106,7 +110,6 @@ export class Bundle {
         // A forbidden CALL is retried with another token, which must not become the token of the other members.
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
-        this.throttled = error instanceof KissVDBError && error.message.includes('(rate.streams)');
         if (wasOpen) members.forEach(member => { member.repeats = true; });
         this.#settle();
       },

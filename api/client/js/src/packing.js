@@ -28,43 +28,48 @@ export function packMembers(members, groups = []) {
   return packed;
 }
 
-/** Reduces the number of groups to `limit`, or as far as possible. It leaves as many groups as it can unchanged,
- *  especially those that are `open`, and those whose member is alone.
- *  @type {(groups: Member[][], limit: number, open: (group: Member[]) => boolean) => Member[][]} */
-export function mergeGroups(groups, limit, open) {
+/** Reduces the number of groups to `limit`, or as far as possible. It changes the groups whose `burden` is lowest, and as
+ *  few groups as it can.
+ *  @type {(groups: Member[][], limit: number, burden: (group: Member[]) => number) => Member[][]} */
+export function mergeGroups(groups, limit, burden) {
   let merged = [...groups].reverse();
   while (merged.length > limit) {
-    const fewer = dissolveGroup(merged, open);
+    const fewer = dissolveGroup(merged, burden);
     if (!fewer) break;
     merged = fewer;
   }
   return merged;
 }
 
-/** Distributes the smallest group for which the other groups have room. It returns undefined if there is none.
- *  @type {(groups: Member[][], open: (group: Member[]) => boolean) => Member[][] | undefined} */
-function dissolveGroup(groups, open) {
-  const fullestFirst = [...groups].sort((a, b) => b.length - a.length);
-  const hosts = [...fullestFirst.filter(group => !open(group)), ...fullestFirst.filter(open)];
-  for (const group of [...hosts].sort((a, b) => a.length - b.length)) {
+/** Distributes one group among the others, which it fills one by one. It returns undefined if they have room for none.
+ *  @type {(groups: Member[][], burden: (group: Member[]) => number) => Member[][] | undefined} */
+function dissolveGroup(groups, burden) {
+  const rated = groups.map(group => ({ group, burden: burden(group) }));
+  const sorted = (/** @type {1 | -1} */ byLength) => [...rated]
+    .sort((a, b) => a.burden - b.burden || byLength * (a.group.length - b.group.length)).map(({ group }) => group);
+  const hosts = sorted(-1);
+  for (const group of sorted(1)) {
     const fewer = packMembers(group, hosts.filter(host => host !== group));
     if (fewer.length < groups.length) return fewer;
   }
   return undefined;
 }
 
-/** Returns the members that must end so that the others fit into `limit` groups, or into one group for each kind. These
- *  are the members with the largest results, or the newest members if the statements are too many at any size.
+/** Returns the members that must end so that the others fit into `limit` groups. These are the newest members if the
+ *  statements or their kinds are too many at any size, and then the members with the largest results.
  *  @type {(members: Member[], limit: number) => Member[]} */
 export function surplusOf(members, limit) {
-  const kept = new Set(members);
-  for (let groups; (groups = packMembers([...kept])).length > limit;) {
-    const kinds = groups.map(([{ kind }]) => kind);
-    const crowded = [...kept].filter(({ kind }) => kinds.indexOf(kind) !== kinds.lastIndexOf(kind));
-    if (!crowded.length) break;
-    const emptied = /** @type {Member[]} */ ([...kept].map(member => ({ ...member, size: 0 })));
-    if (packMembers(emptied).length <= Math.max(limit, new Set(kinds).size)) crowded.sort((a, b) => a.size - b.size);
-    kept.delete(crowded[crowded.length - 1]);
+  /** @type {Member[]} */ let kept = [];
+  for (const member of members) {
+    const emptied = /** @type {Member[]} */ ([...kept, member].map(other => ({ ...other, size: 0 })));
+    if (packMembers(emptied).length <= limit) kept.push(member);
   }
-  return members.filter(member => !kept.has(member));
+  for (let groups; (groups = packMembers(kept)).length > limit;) {
+    // Only a kind with several groups can free a connection by becoming smaller.
+    const kinds = groups.map(([{ kind }]) => kind);
+    const crowded = kept.filter(({ kind }) => kinds.indexOf(kind) !== kinds.lastIndexOf(kind));
+    const largest = crowded.sort((a, b) => a.size - b.size).pop();
+    kept = kept.filter(member => member !== largest);
+  }
+  return members.filter(member => !kept.includes(member));
 }

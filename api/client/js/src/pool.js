@@ -11,8 +11,10 @@ import { SOCKETS_PER_NODE, socketOwners, socketWatchers } from './sockets.js';
 /** @template T @typedef {import('./live.js').LiveResults<T>} LiveResults */
 /** @typedef {import('./nodes.js').Nodes} Nodes */
 
-/** Live queries begin to share connections when the page would have more streams than this on one node. */
-const FEW_STREAMS = 3;
+/** Once live queries must share connections, the page aims at this many streams for each node, and for at least two. */
+const FEW_STREAMS = 2;
+/** A connection counts as cheap to open again if that takes less than CHEAP_DELAY ms, at the usual rate of a token. */
+const CHEAP_DELAY = 100, BYTES_PER_MS = 1_000;
 /** How long a node may go on running the statements of a member that has ended, in ms. A new member often takes its
  *  place within this time, so that the connection is opened only once. */
 const VACANCY_TIMEOUT = 1_000;
@@ -91,19 +93,29 @@ class LivePool {
     return socketOwners(this.#nodes.urls).filter(owner => !this.#bundles.some(({ caller }) => caller === owner)).length;
   }
 
-  /** The number of connections beyond which the members share them. They must be few even after the loss of a node. */
+  /** The number of connections beyond which the members share them. They share none for as long as each node would have
+   *  a free connection, even after the loss of another node. */
   get #target() {
-    const few = FEW_STREAMS * Math.max(this.#nodes.usable - 1, 1) - this.#foreign;
-    const admitted = this.#bundles.filter(bundle => !bundle.throttled).length;
-    return admitted < this.#bundles.length ? Math.min(few, admitted) : few;
+    const { usable } = this.#nodes, foreign = this.#foreign;
+    const ample = (SOCKETS_PER_NODE - 1) * Math.max(usable - 1, 1) - foreign;
+    return this.#members.length <= ample ? ample : FEW_STREAMS * Math.max(usable, 2) - foreign;
   }
+
+  /** Rates the harm of changing a group, which repeats its results and makes its members wait for each other. Among groups
+   *  of a similar cost, those that need a connection anyway have the lowest burden.
+   *  @type {(group: Member[]) => number} */
+  #burden = group => {
+    const delays = this.#bundles.filter(({ members }) => members.includes(group[0])).map(({ delay }) => delay);
+    const cost = Math.max(0, ...delays) + group.reduce((sum, { size }) => sum + size, 0) / BYTES_PER_MS;
+    return Math.floor(Math.log2(1 + cost / CHEAP_DELAY)) + (this.#bundleOf(group) ? 0.5 : 0);
+  };
 
   /** Returns how many connections the members may take on a number of nodes. Each node keeps one for other requests,
    *  unless all members could have a connection of their own.
    *  @param {number} nodes */
   #capacity(nodes) {
     const free = SOCKETS_PER_NODE * nodes - this.#foreign;
-    return this.#members.length <= free ? free : free - nodes;
+    return Math.max(this.#members.length <= free ? free : free - nodes, 1);
   }
 
   /** Returns the number of healthy nodes. During an outage, it counts all nodes, because they may return. */
@@ -120,7 +132,7 @@ class LivePool {
   #plan(nodes) {
     this.#members = this.#members.filter(member => !member.ended);
     this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
-    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, group => !!this.#bundleOf(group));
+    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#burden);
     const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
     // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
     if (groups.length <= capacity || needed.length === this.#bundles.length) return { groups, surplus: [], tight: false };
@@ -166,7 +178,7 @@ class LivePool {
 
 function noRoomError() {
   const message = "the page's live queries do not fit into the browser's connections: over plain HTTP, it has six to each "
-    + 'node, one stays free for requests, and each carries 16 statements with 1 MiB of results together; ask for fewer '
-    + 'rows with LIMIT, end some live queries or views, or use HTTPS';
+    + 'node, one stays free for requests, each view takes one, and the others carry 16 statements of one client and user '
+    + 'with 1 MiB of results; end some live queries or views, make large results smaller with LIMIT, or use HTTPS';
   return new KissVDBError({ error: 'sqlite_error', message, sqlite_code: 'SQLITE_TOOBIG' });
 }
