@@ -139,7 +139,7 @@ const tests = {
     deepEqual(sent.filter(request => asksFor(request, SLOW) || asksFor(request, SIZED)), []);
   },
 
-  async 'if the queries of too many clients cannot share connections, the newest fail'() {
+  async 'if too many queries have different options, the newest fail'() {
     const db = connect(), cells = times(12, id => watch(db.with({ key: () => apiKey }).live(CELL, [id])));
     await started(cells);
     deepEqual(cells.map(loop => loop.error?.sqlite_code), [...Array(5), ...times(7, () => 'SQLITE_TOOBIG')]);

@@ -35,6 +35,7 @@ export function useLive(db, sql, params = []) {
   const [latest, setLatest] = useState({ initial, live: /** @type {Live<any>} */ (initial) });
   const live = latest.initial === initial ? latest.live : initial;
   const unshown = useRef(0);
+  if (!live.loading) unshown.current = 0; // An effect would miss a render that sets other arguments and is discarded.
   useEffect(() => {
     if (unshown.current > MAX_UNSHOWN) {
       throw new Error('the arguments of useLive change in every render, so it would load forever: create the client, also '
@@ -55,7 +56,6 @@ export function useLive(db, sql, params = []) {
       changes.return();
     };
   }, [initial]);
-  useEffect(() => { if (!live.loading) unshown.current = 0; }, [live]);
   return live;
 }
 
