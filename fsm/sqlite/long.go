@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -102,10 +103,19 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 	return context.WithValue(ctx, queryLimitsKey{}, limits)
 }
 
+type processorTimeKey struct{}
+
+// WithProcessorTime returns a context whose queries may use the given processor time instead of QueryTime.
+func WithProcessorTime(ctx context.Context, limit time.Duration) context.Context {
+	return context.WithValue(ctx, processorTimeKey{}, limit)
+}
+
 // queryBudget returns the budget of a query.
 func queryBudget(ctx context.Context) *budget {
 	left, now := newBudget(), time.Now()
 	left.Context, left.evicted = ctx, new(atomic.Bool)
+	limit, _ := ctx.Value(processorTimeKey{}).(time.Duration)
+	left.processorTime = cmp.Or(limit, QueryTime)
 	if limits, ok := ctx.Value(queryLimitsKey{}).(record.SQLLimits); ok {
 		left.end, left.lifted = now.Add(limits.Timeout()), limits.Lifted()
 	}
@@ -123,8 +133,11 @@ func (b *budget) renew(now time.Time) {
 	}
 	b.setSteps(maxSteps)
 	b.unpin()
-	b.setDeadline(now.Add(unpinnedTime))
+	b.setDeadline(now.Add(b.unpinnedTime()))
 }
+
+// unpinnedTime returns the first part of the processor time. It counts in full, so that short queries need no measurement.
+func (b *budget) unpinnedTime() time.Duration { return b.processorTime / 10 }
 
 // setDeadline sets the deadline, but not beyond the request's own timeout.
 func (b *budget) setDeadline(deadline time.Time) {
@@ -135,7 +148,7 @@ func (b *budget) setDeadline(deadline time.Time) {
 }
 
 // isLate reports whether a query has run out of time. After unpinnedTime, only the processor time of the query counts
-// against QueryTime. To measure that time, isLate pins the goroutine to its thread until unpin is called.
+// against its limit. To measure that time, isLate pins the goroutine to its thread until unpin is called.
 func (b *budget) isLate() bool {
 	if time.Until(b.deadline) >= 0 {
 		return false
@@ -144,7 +157,7 @@ func (b *budget) isLate() bool {
 	if !b.deadline.Equal(b.end) {
 		if !b.pinned {
 			runtime.LockOSThread()
-			b.pinned, b.threadEnd = true, threadTime()+QueryTime-unpinnedTime
+			b.pinned, b.threadEnd = true, threadTime()+b.processorTime-b.unpinnedTime()
 		}
 		b.setDeadline(now.Add(b.threadEnd - threadTime()))
 	}

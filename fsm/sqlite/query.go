@@ -12,8 +12,8 @@ import (
 )
 
 // QueryTime is the processor time that a query may use. The limit on VM steps is not enough, because a single step can
-// take long if its values are large. The first unpinnedTime counts in full, so that short queries need no measurement.
-const QueryTime, unpinnedTime = 10 * time.Second, time.Second
+// take long if its values are large.
+const QueryTime = 10 * time.Second
 
 // Query is a read-only statement whose rows are collected in memory.
 type Query struct {

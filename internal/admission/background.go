@@ -37,7 +37,9 @@ const (
 	crowdSize = 4
 	// suspectLine is for jobs that may exceed the limit of their tier.
 	suspectLine = 2 * magnitudes
-	lineCount   = suspectLine + 1
+	// sharedLine is for the jobs of InOneLine.
+	sharedLine = suspectLine + 1
+	lineCount  = sharedLine + 1
 
 	// maxWakeCharge keeps a pause of the whole process from being charged to paced work.
 	maxWakeCharge = 10 * time.Millisecond
@@ -95,6 +97,14 @@ type Job struct {
 	element *list.Element // the place in line.jobs, or nil once the job has a slot
 }
 
+type oneLineKey struct{}
+
+// InOneLine returns a context whose jobs wait in one line of each tier, whatever their kind and cost. However many they
+// are, other jobs therefore never wait behind more than one of them at a time.
+func InOneLine(ctx context.Context) context.Context {
+	return context.WithValue(ctx, oneLineKey{}, true)
+}
+
 // Enter waits until a job of the given expected cost may run. The caller must call End on the result. The only error
 // is the error of ctx.
 func (b *Background) Enter(ctx context.Context, kind Kind, cost time.Duration) (*Job, error) {
@@ -119,7 +129,7 @@ func (b *Background) Pace(ctx context.Context, kind Kind, cost time.Duration) er
 }
 
 func (b *Background) enter(ctx context.Context, t *tier, kind Kind, cost time.Duration) (*Job, error) {
-	j := b.enqueue(t, kind, cost)
+	j := b.enqueue(t, kind, cost, ctx.Value(oneLineKey{}) != nil)
 	select {
 	case <-j.started:
 		return j, nil
@@ -129,11 +139,15 @@ func (b *Background) enter(ctx context.Context, t *tier, kind Kind, cost time.Du
 	}
 }
 
-func (b *Background) enqueue(t *tier, kind Kind, cost time.Duration) *Job {
+func (b *Background) enqueue(t *tier, kind Kind, cost time.Duration, inOneLine bool) *Job {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	j := &Job{b: b, tier: t, kind: kind, started: make(chan struct{})}
-	j.joinLine(t.lineFor(kind, cost))
+	if inOneLine {
+		j.joinLine(sharedLine)
+	} else {
+		j.joinLine(t.lineFor(kind, cost))
+	}
 	b.serve(t)
 	return j
 }

@@ -65,6 +65,29 @@ func TestBackgroundUsesHalfOfTheCores(t *testing.T) {
 	}
 }
 
+func TestJobsInOneLineDelayNoCrowd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cost, crowd = 10 * time.Millisecond, 10
+		b := NewBackground(2)
+		ctx, cancel := context.WithCancel(InOneLine(t.Context()))
+		defer cancel()
+		for kind := range Kind(5000) {
+			go func() {
+				if job, err := b.Enter(ctx, kind%2, cost); err == nil {
+					time.Sleep(cost)
+					job.End(cost)
+				}
+			}()
+		}
+		use := loadBackground(t, b, 10*time.Second, map[time.Duration]int{cost: crowd})[cost]
+		if use.longestWait > 5*crowd*cost {
+			t.Errorf("a job has waited for %v", use.longestWait)
+		}
+		cancel()
+		time.Sleep(cost)
+	})
+}
+
 func TestCheapJobsPassABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const cheap, similar = 500 * time.Microsecond, 5 * time.Millisecond
