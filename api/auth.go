@@ -77,7 +77,7 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 	}
 	switch {
 	case authorization == "" && apiKey == "":
-		return bearer{}, fault.New(fault.Unauthorized, "missing authorization header")
+		return bearer{}, errNoCredential
 	case !isBearer && apiKey == "":
 		return bearer{}, fault.New(fault.Unauthorized, "invalid authorization header: Bearer KEY is expected")
 	case !isBearer:
@@ -91,8 +91,9 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 }
 
 var (
-	errWrongKey = fault.New(fault.Unauthorized, "invalid api key")
-	errOpaque   = fault.New(fault.Unauthorized, "invalid api key, or an opaque token: a provider's token must be a signed JWT, "+
+	errNoCredential = fault.New(fault.Unauthorized, "missing authorization header")
+	errWrongKey     = fault.New(fault.Unauthorized, "invalid api key")
+	errOpaque       = fault.New(fault.Unauthorized, "invalid api key, or an opaque token: a provider's token must be a signed JWT, "+
 		"such as the ID token or an access token that was requested for OIDC_AUDIENCE")
 )
 

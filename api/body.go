@@ -47,11 +47,12 @@ const (
 // bodyLimits holds the size and time limits for request bodies.
 type bodyLimits struct {
 	maxBytes int
+	setting  string // names the origin of maxBytes in errors
 	timeout  time.Duration
 }
 
 func newBodyLimits(cfg *Config) *bodyLimits {
-	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, timeout: cfg.RequestTimeout}
+	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, setting: "MAX_BODY_BYTES", timeout: cfg.RequestTimeout}
 }
 
 // bodyReader reads the body of a request within the limits.
@@ -102,7 +103,7 @@ func (b *bodyReader) refuseTooLarge(r *http.Request) error {
 
 func (b *bodyReader) errTooLarge() error {
 	return fault.New(fault.PayloadTooLarge,
-		"body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
+		"body too large: at most %d bytes are allowed (%s)", b.limits.maxBytes, b.limits.setting)
 }
 
 // readJSON is like read, but requires a JSON content type. It does not parse the body.

@@ -22,6 +22,9 @@ type request struct {
 	// route is nil if the request was not admitted or matches no route.
 	route  *route
 	bearer bearer
+	// calls is true once the handler has accepted the SQL of a visitor, and leave, if not nil, ends a visitor's request.
+	calls bool
+	leave func()
 
 	key, collection, id string // the decoded path parameters
 	query               query
@@ -56,8 +59,11 @@ func (r *request) init(req *http.Request, w *response, bodies *bodyLimits, timeo
 	w.annotator = r
 }
 
-// release frees the timer of the request.
+// release frees the timer of the request, and its place among the visitors.
 func (r *request) release() {
+	if r.leave != nil {
+		r.leave()
+	}
 	if r.cancel != nil {
 		r.cancel()
 	}

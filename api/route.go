@@ -38,6 +38,8 @@ type route struct {
 	// available, if not nil, returns an error while the route cannot be used.
 	available func() error
 	untraced  bool
+	// admitsVisitors is set by the option orVisitors.
+	admitsVisitors bool
 	// anyStaleness is true if the route serves data, but ignores Kiss-Max-Stale.
 	anyStaleness bool
 	cost         cost
@@ -118,6 +120,10 @@ func orCalls(permission routeOption) routeOption {
 		rt.grant.acceptsCalls = true
 	}
 }
+
+// orVisitors lets requests without a credential reach a route that declares orCalls and only reads. They get a token for the
+// public set. The handler must set request.calls once it has found nothing but calls in the body.
+func orVisitors(rt *route) { rt.admitsVisitors = true }
 
 // readsPerItem declares that the handler of a read authorizes each resource itself.
 func readsPerItem(rt *route) { rt.grant = grant{perItem: true} }

@@ -32,6 +32,7 @@ type router struct {
 
 	headers   *commonHeaders
 	auth      authenticator
+	visitors  *visitors // nil unless there is a public set
 	limiter   *access.Limiter
 	limits    *limits
 	bodies    *bodyLimits
@@ -62,6 +63,7 @@ func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set)
 		mux:       chi.NewRouter(),
 		headers:   newCommonHeaders(n, cfg.CORSOrigins),
 		auth:      newAuthenticator(cfg, n.Health.MissingKey),
+		visitors:  newVisitors(cfg, memory),
 		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),
 		bodies:    newBodyLimits(cfg),
@@ -126,6 +128,10 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 func (rr *router) admit(w *response, r *request, rt *route) error {
 	var unauthorized error
 	r.bearer, unauthorized = rr.auth.identify(r.Request)
+	if rr.visitors.mayAdmit(r.Request, rt, unauthorized) {
+		rr.visitors.identify(w, r, rt)
+		unauthorized = nil
+	}
 	if err := rr.claimConn(w, r); err != nil {
 		return err
 	}
@@ -161,7 +167,7 @@ func (rr *router) claimConn(w *response, r *request) error {
 		return nil
 	case r.bearer.token == nil && !spare:
 		return nil
-	case r.bearer.principal != nil && httpd.Claim(r.Request, r.bearer.token.Bearer()):
+	case r.bearer.principal != nil && httpd.Claim(r.Request, r.bearer.token.Crowd().Bearer()):
 		return nil
 	}
 	w.closeConn()
@@ -266,7 +272,7 @@ func (rr *router) notFound(w *response, r *request) error {
 func (rr *router) fail(w *response, r *request, err error) {
 	f := fault.Error{Code: fault.Internal}
 	if cause, ok := errors.AsType[*fault.Error](err); ok {
-		f = *cause
+		f = r.explainToVisitor(*cause)
 	}
 	status := statusOf(f.Code)
 	switch f.Code {

@@ -118,9 +118,9 @@ func (h *handlers) sqlRoutes() []*route {
 	hranaWrites := writesSQLIf(hranaWritesSQL)
 	queries := pooled(access.Queries)
 	return []*route{
-		post("/v1/sql/query", h.sql.query, orCalls(reads("sql")), scans, queries, withSQL,
+		post("/v1/sql/query", h.sql.query, orCalls(reads("sql")), orVisitors, scans, queries, withSQL,
 			takes(wire.ShapeOf[queryBody]())),
-		post("/v1/sql/live", h.live.serve, orCalls(reads("sql")), scans, queries, withSQL, alwaysStrict, untraced,
+		post("/v1/sql/live", h.live.serve, orCalls(reads("sql")), orVisitors, scans, queries, withSQL, alwaysStrict, untraced,
 			anyStaleness, takes(wire.ShapeOf[liveBody]().With("statements", wire.ShapeOf[statementBody]().Close()))),
 		post("/v1/sql/exec", h.sql.exec, orCalls(writes("sql")), withSQL, takesStatements),
 		post("/v1/sql/redo", h.sql.redo, writes("sql"), withSQL, takesStatements),

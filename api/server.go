@@ -18,6 +18,7 @@
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, signin.go, grants.go            authentication and authorization
+//	visitors.go                              public queries, which need no credential
 //	rate.go, audit.go                        rate limits; the audit log and the slow request log
 //	limits.go, conditional.go                size limits, and conditional requests
 //	unknown.go                               unknown parameters and JSON fields
@@ -67,6 +68,8 @@ type Config struct {
 	TokenAudience string
 	// SignIn, if not nil, makes the server accept the tokens of an OpenID provider. It needs APIKey.
 	SignIn *SignIn
+	// Public, if not nil, lets requests without a credential call the queries of a set. It needs APIKey.
+	Public *Public
 	// CORSOrigins lists the allowed origins. If it is empty or contains "*", all origins are allowed.
 	CORSOrigins []string
 	// RequestTimeout limits the time to receive a body, and the time to respond. It does not apply to

@@ -36,6 +36,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	r.calls = true
 	tx, err := h.transaction(w, r, body.transactionMember)
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	switch {
 	case tx != nil:
 		res, offset, err = tx.Query(r.deadline(), statement.SQLStatement, lines)
-	case lines:
+	case lines && !r.bearer.token.IsVisitor(): // A stream has no limit on its time or size.
 		return h.streamRows(w, r, statement, body.rowFormat)
 	default:
 		res, offset, err = h.collectRows(r, statement)

@@ -37,6 +37,7 @@ func (h *liveHandler) serve(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	r.calls = true
 	release, err := h.kept.keep(footprint(reflect.ValueOf(requested)), w.budget.Size()/2, "statements and parameters")
 	if err != nil {
 		return err
@@ -53,11 +54,12 @@ func (h *liveHandler) serve(w *response, r *request) error {
 	defer query.Close()
 	first, err := query.Start(r.deadline(), r.level)
 	h.count(&first)
+	w.meter.shared(first.Saved)
 	if err != nil {
 		return err
 	}
 	quota := liveQuota{limiter: h.streams.limiter, token: r.bearer.token, budget: w.budget}
-	s := &liveStream{h: h, query: query, quota: quota, out: h.streams.newEventWriter(w, r)}
+	s := &liveStream{h: h, r: r, query: query, quota: quota, out: h.streams.newEventWriter(w, r)}
 	h.metrics.Connections.Inc()
 	defer h.metrics.Connections.Dec()
 	return h.streams.respond(r, s.out, func(ctx context.Context) error { return s.run(ctx, &first) })

@@ -21,6 +21,7 @@ const eventOverhead = 64
 // written, so a stalled client holds nothing but that event.
 type liveStream struct {
 	h     *liveHandler
+	r     *request
 	query *node.LiveQuery
 	quota liveQuota
 
@@ -49,7 +50,7 @@ func (s *liveStream) run(ctx context.Context, first *node.LiveRun) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx) // A canceled statement fails as if it had taken too long.
 	case isFault && (statusOf(f.Code) == http.StatusBadRequest || f.Code == fault.Forbidden):
-		return s.sendError(f)
+		return s.sendError(s.r.explainToVisitor(*f))
 	case isFault && f.Code == fault.Internal:
 		s.out.w.log.Error("live query failed", "request_id", s.out.w.requestID, "error", err)
 	}
@@ -107,10 +108,10 @@ func (s *liveStream) trySend(run *node.LiveRun, size int) (sent bool, err error)
 	return false, s.out.w.flush() // The header may not have been sent yet.
 }
 
-func (s *liveStream) sendError(f *fault.Error) error {
+func (s *liveStream) sendError(f fault.Error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.out.flushNow(appendEvent(nil, "error", newErrorBody(f, s.out.w.requestID)))
+	return s.out.flushNow(appendEvent(nil, "error", newErrorBody(&f, s.out.w.requestID)))
 }
 
 // keepAlive sends keepalives until ctx ends, a write fails or the node is stale.

@@ -19,6 +19,10 @@ func (h *streamHandler) countStream(w *response, r *request) (closed func(), err
 	if !ok {
 		cause := fmt.Sprintf("the token has reached its limit of %d open streams on this node (rate.streams)",
 			token.Rate.Streams)
+		if token.IsVisitor() {
+			cause = fmt.Sprintf("this address has reached the limit of %d live queries on this node in PUBLIC_RATE (rate.streams)",
+				token.Rate.Streams)
+		}
 		return nil, errRateLimited(w.Header(), h.refused, 0, cause)
 	}
 	return closed, nil

@@ -25,6 +25,8 @@ const (
 type Set struct {
 	Name string
 
+	// public is true for the set of visitors, who may call only the queries that do not depend on a token.
+	public  bool
 	subject []byte
 	params  map[string]record.SQLValue
 	claims  jsontext.Value // a JSON object, or nil for the cluster's own tokens
@@ -55,6 +57,9 @@ func CheckSetName(name string) error {
 // Bind is like Statement.Bind for sql, which is the text that has the given name in the set.
 func (s *Set) Bind(name, sql string, object jsontext.Value) (iter.Seq[record.SQLStatement], error) {
 	text, err := s.texts.parse(name, sql)
+	if s.public && (err != nil || !text.isPublic) {
+		return nil, ErrNotPublic
+	}
 	if err == nil {
 		err = text.checkSigned(s.signed)
 	}

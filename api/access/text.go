@@ -23,6 +23,8 @@ const maxTextStatements = 1023
 type Text struct {
 	name  string
 	parts []textPart
+	// isPublic is true if the text is a query, and has no parameter that only a token can set.
+	isPublic bool
 }
 
 // textPart is one statement of a Text.
@@ -60,6 +62,8 @@ func ParseText(name, sql string) (*Text, error) {
 	if len(statements) > 1 && !t.Writes() {
 		return nil, fmt.Errorf("the text of %s has several queries, but no write: give each query its own name", name)
 	}
+	unsigned := func(string) (value record.SQLValue, ok bool) { return value, false }
+	t.isPublic = !t.Writes() && t.checkSigned(unsigned) == nil
 	return t, nil
 }
 

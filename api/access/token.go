@@ -47,6 +47,7 @@ type Token struct {
 	keys        []state.Span // the key ranges that the token may read
 	account     accountID
 	providerKey *openid.Key // the key that has signed a provider's token; nil for the cluster's own tokens
+	crowd       *Token      // set only in the token of a visitor; see Crowd
 }
 
 // FromProvider reports whether the OpenID provider has issued the token.
@@ -54,7 +55,7 @@ func (t *Token) FromProvider() bool { return t != nil && t.providerKey != nil }
 
 // WhileValid returns a context that ends when the token expires, or when the provider withdraws its key.
 func (t *Token) WhileValid() (context.Context, context.CancelFunc) {
-	if t == nil {
+	if t == nil || t.IsVisitor() {
 		return context.Background(), func() {}
 	}
 	return context.WithDeadline(t.keyLifetime(), t.Expires)

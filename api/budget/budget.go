@@ -58,6 +58,7 @@ func (k Kind) guaranteed(size int64) int64 {
 // Budget is the memory for all transfers of a server. It is safe for concurrent use.
 type Budget struct {
 	fixedSize int64
+	divisor   int64 // see Part
 	stall     time.Duration
 	pools     [kinds]*pool
 	moving    *admission.Queue // the bodies that have left one pool and wait for another
@@ -70,11 +71,18 @@ type Budget struct {
 // New returns a Budget of size bytes. If size is zero, the budget follows the memory limit of the process. A client
 // has stalled its transfer if it makes no progress for the given time.
 func New(size int64, stall time.Duration) *Budget {
-	b := &Budget{fixedSize: size, stall: stall, moving: newQueue(), unread: newQueue()}
+	b := &Budget{fixedSize: size, divisor: 1, stall: stall, moving: newQueue(), unread: newQueue()}
 	for kind := range kinds {
 		b.pools[kind] = &pool{budget: b, kind: kind, queue: newQueue(), freed: task.NewSignal()}
 	}
 	return b
+}
+
+// Part returns another Budget, whose size is the size of b divided by n. Its transfers never delay the transfers of b.
+func (b *Budget) Part(n int64) *Budget {
+	part := New(b.fixedSize, b.stall)
+	part.divisor = n
+	return part
 }
 
 func newQueue() *admission.Queue { return admission.NewQueue("memory", 0) }
@@ -82,9 +90,9 @@ func newQueue() *admission.Queue { return admission.NewQueue("memory", 0) }
 // Size returns the memory that one kind may use while the other kinds use none.
 func (b *Budget) Size() int64 {
 	if b.fixedSize > 0 {
-		return b.fixedSize
+		return b.fixedSize / b.divisor
 	}
-	return min(resources.HeapLimit()/limitShare, maxSize)
+	return min(resources.HeapLimit()/limitShare, maxSize) / b.divisor
 }
 
 // FreeMemory returns the memory of the process that neither data nor running requests use.
@@ -115,7 +123,7 @@ func (b *Budget) HoldUnread(n int64) (release func(), err error) {
 	if b.fixedSize > 0 {
 		size = minUnread
 	}
-	b.unread.SetCapacity(size)
+	b.unread.SetCapacity(size / b.divisor)
 	b.unread.SetSpare(b.Size() / spareShare)
 	grant := b.unread.TryAcquire(n)
 	if grant == nil {

@@ -21,7 +21,7 @@ const defaultClusterAddr HostPort = "127.0.0.1:9918"
 // AfterApply checks combinations of settings. kong calls it after all values are set.
 func (s *Settings) AfterApply() error {
 	checks := []func() error{
-		s.checkKeys, s.checkSignIn, s.checkData, s.checkPeers, s.checkJoin, s.checkPeerAddress, s.checkPeerSafety,
+		s.checkKeys, s.checkSignIn, s.checkPublic, s.checkData, s.checkPeers, s.checkJoin, s.checkPeerAddress, s.checkPeerSafety,
 	}
 	for _, check := range checks {
 		if err := check(); err != nil {
@@ -286,6 +286,7 @@ func (s *Settings) warnings() (warnings []string) {
 		"REQUEST_TIMEOUT_SECS is %d; below %d, writes fail while a lost leader is replaced",
 		s.RequestTimeoutSecs, minRequestTimeout)
 	warn(s.SignIn.ignored(), ignoredSignIn)
+	warn(s.Public.ignored(), ignoredPublic)
 	return warnings
 }
 

@@ -37,6 +37,7 @@ type devCommand struct {
 	APIKey    Secret `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key that every request must have. Unset leaves the API open."`
 	TokenKey  Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs access tokens, if the API requires a key. Unset is the API key."`
 	SignIn
+	Public
 	Embedding
 }
 
@@ -96,6 +97,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	}
 	settings := append(childEnviron(p.Environ), "LOGS="+devLogLevel(newEnvironment(p.Environ)))
 	settings = append(settings, c.SignIn.variables()...)
+	settings = append(settings, c.Public.variables()...)
 	embedURL := string(c.EmbedURL)
 	if env := newEnvironment(p.Environ); embedURL == "" && env.whyIgnored("EMBED_URL") != "" {
 		embedURL = env["EMBED_URL"] // The nodes ignore it too, and tell their clients why.
@@ -142,7 +144,8 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	})
 }
 
-// checkProviders reports a mistake in the settings of embedding or sign-in once, instead of leaving that to each node.
+// checkProviders reports a mistake in the settings of embedding, sign-in or visitors once, instead of leaving that to
+// each node.
 func (c *devCommand) checkProviders(p *Program) error {
 	for _, warning := range newEnvironment(p.Environ).warnings() {
 		fmt.Fprintln(p.Stderr, "warning:", warning)
@@ -150,8 +153,11 @@ func (c *devCommand) checkProviders(p *Program) error {
 	if c.SignIn.ignored() {
 		fmt.Fprintln(p.Stderr, "warning:", ignoredSignIn)
 	}
-	ofNodes := Settings{Endpoint: Endpoint{APIKey: c.APIKey}, SignIn: c.SignIn, SQLiteEnabled: true}
-	return ofNodes.checkSignIn()
+	if c.Public.ignored() {
+		fmt.Fprintln(p.Stderr, "warning:", ignoredPublic)
+	}
+	ofNodes := Settings{Endpoint: Endpoint{APIKey: c.APIKey}, SignIn: c.SignIn, Public: c.Public, SQLiteEnabled: true}
+	return cmp.Or(ofNodes.checkSignIn(), ofNodes.checkPublic())
 }
 
 // supervise is called once the cluster is ready. It writes the file through which client commands find the

@@ -14,6 +14,7 @@ type Settings struct {
 	RequestTimeoutSecs int64          `env:"REQUEST_TIMEOUT_SECS" default:"30" max:"86400" group:"HTTP API:" help:"Time limit for a request. Streams are not affected."`
 
 	SignIn
+	Public
 
 	Storage
 	RaftLogMaxBytes int64 `env:"RAFT_LOG_MAX_BYTES" placeholder:"BYTES" min:"16777216" max:"274877906944" group:"Storage:" help:"Size limit of the Raft log. If unset, an eighth of the disk, between 16 MiB and 4 GiB."`
@@ -68,6 +69,13 @@ type SignIn struct {
 	OIDCAudience string `name:"oidc-audience" env:"OIDC_AUDIENCE" placeholder:"NAME" group:"Sign-in:" help:"Value that the claim aud must equal or contain. For ID tokens, this is the client id."`
 	OIDCKeysURL  string `name:"oidc-jwks-url" env:"OIDC_JWKS_URL" placeholder:"URL" group:"Sign-in:" help:"Address of the provider's keys. If unset, the issuer's discovery document names it."`
 	OIDCRate     string `name:"oidc-rate" env:"OIDC_RATE" placeholder:"JSON" group:"Sign-in:" help:"Limits of each user on each node, in the form of the claim rate. If unset, 50 requests and 1000000 bytes per second, and 20 streams."`
+}
+
+// Public is the part of Settings that lets visitors call queries without a credential.
+type Public struct {
+	PublicSQLSet   string `name:"public-sql-set" env:"PUBLIC_SQL_SET" placeholder:"NAME" group:"Visitors:" help:"Statement set whose queries anybody may call and follow without a credential. Needs an API key and SQL."`
+	PublicRate     string `env:"PUBLIC_RATE" placeholder:"JSON" group:"Visitors:" help:"Limits of each visitor's address on each node, in the form of the claim rate. If unset, 20 requests and 1000000 bytes per second, and 20 streams."`
+	TrustedProxies string `env:"TRUSTED_PROXIES" placeholder:"NETWORK,..." group:"Visitors:" help:"Addresses or networks of the proxies whose header X-Forwarded-For names a visitor's address, such as 10.0.0.0/8."`
 }
 
 // Embedding is the part of Settings that names the provider of embeddings.

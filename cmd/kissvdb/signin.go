@@ -28,19 +28,28 @@ func (s *Settings) checkSignIn() error {
 		return &usageError{oidcSQLSet, "needs " + oidcIssuer}
 	case s.OIDCAudience == "":
 		return &usageError{oidcSQLSet, "needs OIDC_AUDIENCE (--oidc-audience)"}
-	case s.APIKey == "":
-		return &usageError{oidcSQLSet, "needs an API key: set RUSTKISS_API_KEY (--api-key)"}
-	case !s.SQLiteEnabled:
-		return &usageError{oidcSQLSet, "needs SQLITE_ENABLED (--sqlite-enabled)"}
 	}
-	if err := access.CheckSetName(s.OIDCSQLSet); err != nil {
-		return &usageError{oidcSQLSet, err.Error()}
+	if err := s.checkSet(oidcSQLSet, s.OIDCSQLSet); err != nil {
+		return err
 	}
-	if _, ok := s.oidcRate(); !ok {
-		return &usageError{"OIDC_RATE (--oidc-rate)",
-			"must be a JSON object with at least one positive limit, such as " + defaultOIDCRate}
+	if _, err := parseRate("OIDC_RATE (--oidc-rate)", s.OIDCRate, defaultOIDCRate); err != nil {
+		return err
 	}
 	return s.checkKeySource()
+}
+
+// checkSet checks a setting that names a statement set, and the settings that such a set needs.
+func (s *Settings) checkSet(setting, name string) error {
+	switch {
+	case s.APIKey == "":
+		return &usageError{setting, "needs an API key: set RUSTKISS_API_KEY (--api-key)"}
+	case !s.SQLiteEnabled:
+		return &usageError{setting, "needs SQLITE_ENABLED (--sqlite-enabled)"}
+	}
+	if err := access.CheckSetName(name); err != nil {
+		return &usageError{setting, err.Error()}
+	}
+	return nil
 }
 
 // checkKeySource checks the address at which the node begins to fetch the provider's keys.
@@ -58,9 +67,12 @@ func (s *SignIn) checkKeySource() error {
 	return nil
 }
 
-func (s *SignIn) oidcRate() (rate access.Rate, ok bool) {
-	err := json.Unmarshal([]byte(cmp.Or(s.OIDCRate, defaultOIDCRate)), &rate)
-	return rate, err == nil && rate != access.Rate{}
+// parseRate parses the value of a setting that has the form of the claim rate. An empty text stands for the default.
+func parseRate(setting, text, byDefault string) (rate access.Rate, err error) {
+	if json.Unmarshal([]byte(cmp.Or(text, byDefault)), &rate) != nil || rate == (access.Rate{}) {
+		return rate, &usageError{setting, "must be a JSON object with at least one positive limit, such as " + byDefault}
+	}
+	return rate, nil
 }
 
 const ignoredSignIn = "OIDC_ISSUER, OIDC_AUDIENCE, OIDC_JWKS_URL and OIDC_RATE are ignored, because OIDC_SQL_SET is not set"
@@ -73,7 +85,7 @@ func (s *SignIn) signInConfig() *api.SignIn {
 	if s.OIDCSQLSet == "" {
 		return nil
 	}
-	rate, _ := s.oidcRate()
+	rate, _ := parseRate("", s.OIDCRate, defaultOIDCRate)
 	source := openid.Source{Issuer: s.OIDCIssuer, KeysURL: s.OIDCKeysURL}
 	return &api.SignIn{Source: source, Audience: s.OIDCAudience, Set: s.OIDCSQLSet, Rate: rate}
 }

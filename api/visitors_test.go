@@ -1,0 +1,193 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+)
+
+const (
+	queryPath  = "/v1/sql/query"
+	callTotal  = `{"sql":"CALL total"}`
+	manyPerSec = 1e6
+)
+
+// newPublicFixture returns a server with the public set "site". The tests act as its proxy.
+func newPublicFixture(t *testing.T, change func(*Config)) *fixture {
+	t.Helper()
+	f := newFixtureOn(t, openSQLNode(t), func(c *Config) {
+		c.APIKey = signingKey
+		c.Public = &Public{
+			Set: "site", Rate: access.Rate{Requests: manyPerSec}, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
+		}
+		if change != nil {
+			change(c)
+		}
+	})
+	f.runScript(`CREATE TABLE votes (voter);
+		CREATE TABLE kissvdb_statements (set_name, name, sql, PRIMARY KEY (set_name, name));
+		INSERT INTO kissvdb_statements VALUES
+			('site', 'total', 'SELECT count(*) n FROM votes'),
+			('site', 'numbers', 'SELECT value FROM generate_series(1, :n)'),
+			('site', 'busy', 'SELECT sum(length(hex(zeroblob(100000 + value % 2)))) FROM generate_series(1, :n)'),
+			('site', 'vote', 'INSERT INTO votes VALUES (1) RETURNING voter'),
+			('site', 'disguised', 'WITH one AS (SELECT 1) INSERT INTO votes SELECT * FROM one'),
+			('site', 'both', 'SELECT 1; DELETE FROM votes'),
+			('site', 'me', 'SELECT :_sub'),
+			('site', 'claim', 'SELECT @_claim_email IS NULL'),
+			('site', 'pragma', 'PRAGMA table_list'),
+			('app', 'voters', 'SELECT * FROM votes')`)
+	return f
+}
+
+func from(address string) headers { return headers{"X-Forwarded-For": address} }
+
+// TestVisitorsReachOnlyTwoRoutes walks the routing table without a credential.
+func TestVisitorsReachOnlyTwoRoutes(t *testing.T) {
+	t.Parallel()
+	f, closed := newPublicFixture(t, nil), newPublicFixture(t, func(c *Config) { c.Public = nil })
+	bodies := []string{
+		"", "{", "{}", `{"sql":"SELECT 1"}`, `{"sql":"CALL vote"}`, `{"statements":[{"sql":"CALL vote"}]}`, callTotal,
+		`{"operations":[{"op":"sql.exec","sql":"CALL total"}]}`, `{"requests":[{"type":"execute","stmt":{"sql":"CALL total"}}]}`,
+	}
+	var opened []string
+	err := chi.Walk(f.server.router.mux, func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+		path := strings.NewReplacer("{key}", "k", "{id}", "i", "{collection}", "c", "*", "x").Replace(pattern)
+		for _, body := range bodies {
+			if method == "POST" && (pattern == queryPath || pattern == livePath) && body == callTotal {
+				opened = append(opened, pattern)
+			} else if got, want := f.do(method, path, body, nil), closed.do(method, path, body, nil); got.status != want.status ||
+				got.header.Get("WWW-Authenticate") != want.header.Get("WWW-Authenticate") {
+				t.Errorf("%s %s with %s: %d %s, want %d", method, path, body, got.status, got.body, want.status)
+			}
+		}
+		return nil
+	})
+	if err != nil || len(opened) != 2 {
+		t.Fatalf("the walk has found %v: %v", opened, err)
+	}
+	f.post(queryPath, callTotal).want(t, 200, `{"rows":[{"n":0}],"columns":["n"]}`)
+	f.subscribe(callTotal, nil).wantEvent("result", `"n":0`)
+}
+
+func TestVisitorsCallOnlyPublicQueries(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, nil)
+	for _, path := range []string{queryPath, livePath} {
+		for _, sql := range []string{
+			"CALL vote", "CALL disguised", "CALL both", "CALL me", "CALL claim", "CALL pragma", "CALL voters", "CALL absent",
+			"CALL total; SELECT 1", "call total", "SELECT count(*) n FROM votes",
+		} {
+			a := f.post(path, fmt.Sprintf(`{"sql":%q}`, sql))
+			a.want(t, 401, "unauthorized")
+			a.contains(t, "PUBLIC_SQL_SET")
+		}
+		for _, with := range []headers{
+			{"Authorization": "Bearer wrong"}, {"Authorization": "Basic cHJveHk="}, {"Authorization": " "}, {"X-API-Key": "wrong"},
+		} {
+			f.do("POST", path, callTotal, with).want(t, 401, "unauthorized")
+		}
+		f.post(path+"?access_token=x", callTotal).want(t, 401, "unauthorized")
+		f.post(path, `{"sql":"CALL me","params":{"_sub":"ann"}}`).want(t, 401, "unauthorized")
+		f.post(path, `{"sql":"CALL numbers"}`).has(t, 400, "needs for :n")
+		f.post(path, `{"sql":"CALL numbers","params":{"n":"`+strings.Repeat("1", maxVisitorBody)+`"}}`).
+			has(t, 413, "without a credential")
+	}
+	f.post(livePath, `{"statements":[`+callTotal+`,{"sql":"CALL me"}]}`).has(t, 401, `"operation":1`)
+	f.post(queryPath, `{"sql":"CALL total","transaction":"1"}`).want(t, 401, "unauthorized")
+	f.post(queryPath, callTotal).contains(t, `"n":0`)
+}
+
+func TestEveryLiveRunOfAVisitorIsChecked(t *testing.T) {
+	t.Parallel()
+	for _, change := range []string{
+		"UPDATE kissvdb_statements SET sql = 'SELECT voter, :_claim_x FROM votes'",
+		"UPDATE kissvdb_statements SET sql = 'DELETE FROM votes RETURNING voter'",
+		"DELETE FROM kissvdb_statements",
+		"DROP TABLE kissvdb_statements",
+	} {
+		f := newPublicFixture(t, nil)
+		// This bearer shares the visitor's runs for as long as both may have them.
+		f.subscribe(callTotal, customer(t, 7, func(c *access.Claims) { c.SQL.Set, c.SQL.Statements = "site", nil }))
+		visitor := f.subscribe(callTotal, nil)
+		visitor.wantEvent("result", `"n":0`)
+		f.runScript("INSERT INTO votes VALUES ('secret')")
+		visitor.wantEvent("result", `"n":1`)
+		f.runScript(change)
+		visitor.wantEvent("error", `"error":"unauthorized"`, "PUBLIC_SQL_SET")
+		visitor.wantNormalEnd()
+	}
+}
+
+func TestVisitorsHaveARateForEachAddress(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, func(c *Config) { c.Public.Rate = access.Rate{Requests: 0.001} })
+	for i, step := range []struct {
+		address, sql string
+		status       int
+	}{
+		{"192.0.2.1", "CALL total", 200},
+		{"192.0.2.1", "CALL total", 429},
+		{"192.0.2.9, ::ffff:192.0.2.1", "CALL total", 429},
+		{"192.0.2.2", "SELECT 1", 401},
+		{"192.0.2.2", "CALL total", 429},
+		{"2001:db8::1", "CALL total", 200},
+		{"2001:db8::ffff:2", "CALL total", 429},
+		{"2001:db8:0:1::1", "CALL total", 200},
+	} {
+		a := f.do("POST", queryPath, fmt.Sprintf(`{"sql":%q}`, step.sql), from(step.address))
+		if a.status != step.status || a.status == 429 && !strings.Contains(a.body, "PUBLIC_RATE") {
+			t.Errorf("step %d: %d %s, want %d", i, a.status, a.body, step.status)
+		}
+	}
+
+	f = newPublicFixture(t, func(c *Config) { c.Public.Rate, c.Public.TrustedProxies = access.Rate{Streams: 1}, nil })
+	f.subscribe(callTotal, from("192.0.2.1"))
+	f.do("POST", livePath, callTotal, from("192.0.2.2")).has(t, 429, "PUBLIC_RATE (rate.streams)")
+}
+
+func TestVisitorsGetNoUnlimitedQuery(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, nil)
+	lines := headers{"Accept": "application/x-ndjson", "Kiss-Statement-Timeout": "600000"}
+	f.do("POST", queryPath, `{"sql":"CALL numbers","params":{"n":2}}`, lines).contains(t, "\n"+`{"value":2}`+"\n")
+	f.do("POST", queryPath, `{"sql":"CALL numbers","params":{"n":100000}}`, lines).has(t, 400, "SQLITE_TOOBIG")
+}
+
+func TestVisitorsShareOneAllowanceOfTime(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, nil)
+	limiter, crowd := f.server.router.limiter, f.server.router.visitors.tokens.Token(netip.Addr{}).Crowd()
+	for i := 0; limiter.TimeOwed(crowd, access.Requests) == 0; i++ {
+		if i == 250 {
+			t.Fatal("the queries of different addresses do not add up")
+		}
+		f.do("POST", queryPath, `{"sql":"CALL busy","params":{"n":200}}`, from(fmt.Sprint("192.0.2.", i))).contains(t, "rows")
+	}
+}
+
+func TestVisitorsHoldHalfOfTheConnections(t *testing.T) {
+	t.Parallel()
+	const conns = 12
+	f := newPublicFixture(t, func(c *Config) { c.MaxConns = conns })
+	for i := range conns / 2 {
+		f.subscribe(callTotal, from(fmt.Sprint("192.0.2.", i))).wantEvent("result")
+	}
+	f.do("POST", livePath, callTotal, from("192.0.2.99")).has(t, 503, "without a credential")
+	f.subscribe(`{"sql":"SELECT 1"}`, headers{"X-API-Key": signingKey}).wantEvent("result")
+
+	f.runScript("DELETE FROM kissvdb_statements")
+	testenv.WaitFor(t, func() error {
+		if open := f.server.router.visitors.open.Load(); open != 0 {
+			return fmt.Errorf("%d requests count as open after all have ended", open)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/api"
+)
+
+const defaultPublicRate = `{"requests":20,"bytes":1000000,"streams":20}`
+
+// publicSQLSet names the setting as it appears in error messages.
+const publicSQLSet = "PUBLIC_SQL_SET (--public-sql-set)"
+
+// checkPublic checks nothing without PUBLIC_SQL_SET, because TRUSTED_PROXIES may be meant for another program.
+func (s *Settings) checkPublic() error {
+	switch s.PublicSQLSet {
+	case "":
+		return nil
+	case s.OIDCSQLSet:
+		return &usageError{publicSQLSet, "must differ from " + oidcSQLSet + ", or the queries of signed-in users would be public"}
+	}
+	if err := s.checkSet(publicSQLSet, s.PublicSQLSet); err != nil {
+		return err
+	}
+	if _, err := parseRate("PUBLIC_RATE (--public-rate)", s.PublicRate, defaultPublicRate); err != nil {
+		return err
+	}
+	_, err := s.trustedProxies()
+	return err
+}
+
+// trustedProxies parses a list of networks and single addresses.
+func (p *Public) trustedProxies() (networks []netip.Prefix, err error) {
+	for text := range strings.FieldsSeq(strings.ReplaceAll(p.TrustedProxies, ",", " ")) {
+		network, err := netip.ParsePrefix(text)
+		if address, addressErr := netip.ParseAddr(text); addressErr == nil {
+			network, err = address.Unmap().Prefix(address.Unmap().BitLen())
+		}
+		const setting = "TRUSTED_PROXIES (--trusted-proxies)"
+		switch {
+		case err != nil || network.Addr().Is4In6():
+			return nil, &usageError{setting, fmt.Sprintf("%q is not an address or a network such as 10.0.0.0/8", text)}
+		case network.Bits() == 0:
+			return nil, &usageError{setting, text + " would let every visitor choose an address: name only your proxies"}
+		}
+		networks = append(networks, network)
+	}
+	return networks, nil
+}
+
+const ignoredPublic = "PUBLIC_RATE and TRUSTED_PROXIES are ignored, because PUBLIC_SQL_SET is not set"
+
+// ignored reports whether any of the settings is given, although there is no public set.
+func (p *Public) ignored() bool { return p.PublicSQLSet == "" && *p != Public{} }
+
+// publicConfig returns nil if there is no public set. The settings must have passed checkPublic.
+func (p *Public) publicConfig() *api.Public {
+	if p.PublicSQLSet == "" {
+		return nil
+	}
+	rate, _ := parseRate("", p.PublicRate, defaultPublicRate)
+	proxies, _ := p.trustedProxies()
+	return &api.Public{Set: p.PublicSQLSet, Rate: rate, TrustedProxies: proxies}
+}
+
+// variables returns the settings as environment variables, in the form NAME=value.
+func (p *Public) variables() []string {
+	return []string{"PUBLIC_SQL_SET=" + p.PublicSQLSet, "PUBLIC_RATE=" + p.PublicRate, "TRUSTED_PROXIES=" + p.TrustedProxies}
+}
