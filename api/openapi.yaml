@@ -3560,6 +3560,10 @@ components:
         With OIDC_SQL_SET, a JWT of the OpenID provider is accepted too. It grants that statement set and nothing else. If its key is
         unknown, the request waits until the node has fetched the provider's keys, and gets 503 `overloaded` if that fails.
 
+        With PUBLIC_SQL_SET, a request without any credential may call the queries of that set on `/v1/sql/query` and `/v1/sql/live`,
+        unless they have a parameter that begins with `_`. Anything else gets 401, also as the error of a later live run. Such a
+        request has the rate PUBLIC_RATE for its address, a body of at most 64 KiB, and a limited result even as NDJSON.
+
         A token with a `sub` can name a statement set in its claim `sql`, such as `{"set":"app","params":{"_me":7}}`. The set consists of
         the rows with that `set_name` in the table `kissvdb_statements(set_name, name, sql)`. To run a text, the bearer sends exactly
         `CALL`, a space and the name as `sql`: `{"sql":"CALL add","params":{"item":"pen"}}`. This needs no access to the resource `sql`.

@@ -93,7 +93,7 @@ func (rr *router) admitLimited(m *meter, r *request, rt *route) (err error) {
 	if wait := m.limiter.Admit(m.token, access.Request{Bytes: max(r.ContentLength, 0)}); wait > 0 {
 		return m.refuse(wait, "the token has exceeded its rate limit")
 	}
-	if r.leave, err = rr.visitors.enter(); err != nil {
+	if r.leave, err = rr.visitors.enter(r.Request); err != nil {
 		r.body.w.closeConn()
 		return err
 	}

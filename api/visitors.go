@@ -28,10 +28,12 @@ const (
 	// A visitor's body has at most maxVisitorBody bytes, and must arrive within visitorBodyTime.
 	maxVisitorBody  = 64 << 10
 	visitorBodyTime = 10 * time.Second
-	// The transfers of visitors have a memory budget of their own, which is 1/visitorShare of the ordinary budget. Their
-	// open requests, which take about visitorBytes each, may use the same share of all memory.
-	visitorShare = 4
-	visitorBytes = 64 << 10
+	// The transfers of visitors have a memory budget of their own, which is 1/transferShare of the ordinary budget.
+	transferShare = 4
+	// The open requests of visitors may take 1/openShare of the memory. A request takes about openBytes, unless its header
+	// is large. Each line of the header takes about lineBytes apart from its text.
+	openShare            = 8
+	openBytes, lineBytes = 64 << 10, 100
 )
 
 // visitors holds what the requests of all visitors share. Decision 65 explains their limits.
@@ -40,7 +42,7 @@ type visitors struct {
 	proxies []netip.Prefix
 	bodies  *bodyLimits
 	budget  *budget.Budget
-	// maxConns is Config.MaxConns, and open is the number of running requests, including live queries.
+	// maxConns is Config.MaxConns, and open is the weight of the running requests, including live queries.
 	maxConns int64
 	open     atomic.Int64
 }
@@ -57,7 +59,7 @@ func newVisitors(cfg *Config, memory *budget.Budget) *visitors {
 	}
 	return &visitors{
 		tokens: access.NewVisitors(cfg.Public.Set, cfg.Public.Rate), proxies: cfg.Public.TrustedProxies,
-		bodies: bodies, budget: memory.Part(visitorShare), maxConns: int64(cfg.MaxConns),
+		bodies: bodies, budget: memory.Part(transferShare), maxConns: int64(cfg.MaxConns),
 	}
 }
 
@@ -79,20 +81,32 @@ func (v *visitors) identify(w *response, r *request, rt *route) {
 	w.join(v.budget, rt.memoryKind(), r.Request)
 }
 
-// enter counts a request as open until leave is called. Each request counts as a connection, even over HTTP/2.
-func (v *visitors) enter() (leave func(), err error) {
-	limit, setting := resources.HeapLimit()/visitorShare/visitorBytes, "give it more memory"
+// enter counts r as open until leave is called. Each request counts as a connection, even over HTTP/2.
+func (v *visitors) enter(r *http.Request) (leave func(), err error) {
+	limit, setting := resources.HeapLimit()/openShare/openBytes, "give it more memory"
 	if half := v.maxConns / 2; v.maxConns > 0 && half < limit {
 		limit, setting = half, "raise its limit of open files (ulimit -n, LimitNOFILE)"
 	}
-	leave = func() { v.open.Add(-1) }
-	if v.open.Add(1) > limit {
+	weight := weightOf(r)
+	leave = func() { v.open.Add(-weight) }
+	if v.open.Add(weight) > limit {
 		leave()
 		return nil, fault.New(fault.Overloaded,
 			"this node serves %d requests and live queries without a credential, which is its limit: ask another node, or %s",
 			limit, setting)
 	}
 	return leave, nil
+}
+
+// weightOf returns the number of ordinary requests that take as much memory as r.
+func weightOf(r *http.Request) int64 {
+	size := len(r.RequestURI)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += lineBytes + len(name) + len(value)
+		}
+	}
+	return 1 + int64(size)/(openBytes/4)
 }
 
 // explainToVisitor returns the error that the sender of r gets in place of f. Unless a visitor calls a public query, the

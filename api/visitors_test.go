@@ -14,7 +14,6 @@ import (
 )
 
 const (
-	queryPath  = "/v1/sql/query"
 	callTotal  = `{"sql":"CALL total"}`
 	manyPerSec = 1e6
 )
@@ -177,7 +176,8 @@ func TestVisitorsHoldHalfOfTheConnections(t *testing.T) {
 	t.Parallel()
 	const conns = 12
 	f := newPublicFixture(t, func(c *Config) { c.MaxConns = conns })
-	for i := range conns / 2 {
+	f.subscribe(callTotal, headers{"Cookie": strings.Repeat("x", openBytes/4)}).wantEvent("result") // It counts twice.
+	for i := range conns/2 - 2 {
 		f.subscribe(callTotal, from(fmt.Sprint("192.0.2.", i))).wantEvent("result")
 	}
 	f.do("POST", livePath, callTotal, from("192.0.2.99")).has(t, 503, "without a credential")

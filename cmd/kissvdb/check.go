@@ -287,6 +287,7 @@ func (s *Settings) warnings() (warnings []string) {
 		s.RequestTimeoutSecs, minRequestTimeout)
 	warn(s.SignIn.ignored(), ignoredSignIn)
 	warn(s.Public.ignored(), ignoredPublic)
+	warn(s.Public.trustsAll(), allTrusted)
 	return warnings
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api"
@@ -38,16 +39,21 @@ func (p *Public) trustedProxies() (networks []netip.Prefix, err error) {
 		if address, addressErr := netip.ParseAddr(text); addressErr == nil {
 			network, err = address.Unmap().Prefix(address.Unmap().BitLen())
 		}
-		const setting = "TRUSTED_PROXIES (--trusted-proxies)"
-		switch {
-		case err != nil || network.Addr().Is4In6():
-			return nil, &usageError{setting, fmt.Sprintf("%q is not an address or a network such as 10.0.0.0/8", text)}
-		case network.Bits() == 0:
-			return nil, &usageError{setting, text + " would let every visitor choose an address: name only your proxies"}
+		if err != nil || network.Addr().Is4In6() {
+			return nil, &usageError{"TRUSTED_PROXIES (--trusted-proxies)",
+				fmt.Sprintf("%q is not an address or a network such as 10.0.0.0/8", text)}
 		}
 		networks = append(networks, network)
 	}
 	return networks, nil
+}
+
+const allTrusted = "TRUSTED_PROXIES includes every address, so a visitor can evade PUBLIC_RATE with a forged X-Forwarded-For"
+
+// trustsAll reports whether visitors can choose their own addresses.
+func (p *Public) trustsAll() bool {
+	networks, _ := p.trustedProxies()
+	return p.PublicSQLSet != "" && slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Bits() == 0 })
 }
 
 const ignoredPublic = "PUBLIC_RATE and TRUSTED_PROXIES are ignored, because PUBLIC_SQL_SET is not set"
