@@ -25,7 +25,7 @@ const (
 )
 
 // meter charges the cost of a request to a rate-limited token. It implements node.Meter. The methods
-// "enter", "enterLate", "release", "received", "shared", "sending" and "flushed" may be called on a nil meter, and then do
+// "enter", "enterLate", "release", "received", "sending" and "flushed" may be called on a nil meter, and then do
 // nothing.
 type meter struct {
 	limiter *access.Limiter
@@ -41,8 +41,6 @@ type meter struct {
 	scan     heldSlot
 	// paused is true while the scan is suspended to send a part of the response.
 	paused bool
-	// saved is the part of the scan's time that other requests have spent.
-	saved time.Duration
 }
 
 // heldSlot is a concurrency slot that is held in an access.Pool, with the time at which it was acquired. The
@@ -75,7 +73,7 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 		limiter: rr.limiter, token: token, refused: rr.metrics.RateLimited,
 		ctx: r.Context(), header: w.Header(),
 	}
-	if err := rr.admitLimited(m, r, rt); err != nil {
+	if err := m.admit(r, rt); err != nil {
 		m.release()
 		r.body.discard(r.Request)
 		return err
@@ -84,24 +82,8 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 	return nil
 }
 
-// admitLimited is like m.admit. Anybody can be a visitor, so a visitor's request must be within its rate and within the
-// limit for all visitors before it may wait for anything.
-func (rr *router) admitLimited(m *meter, r *request, rt *route) (err error) {
-	if !m.token.IsVisitor() {
-		return m.admit(r, rt, false)
-	}
-	if wait := m.limiter.Admit(m.token, access.Request{Bytes: max(r.ContentLength, 0)}); wait > 0 {
-		return m.refuse(wait, "the token has exceeded its rate limit")
-	}
-	if r.leave, err = rr.visitors.enter(r.Request); err != nil {
-		r.body.w.closeConn()
-		return err
-	}
-	return m.admit(r, rt, true)
-}
-
-// admit charges r to the token unless it has been counted, or returns an error if the token has exceeded a rate limit.
-func (m *meter) admit(r *request, rt *route, counted bool) error {
+// admit charges r to the token, or returns an error if the token has exceeded a rate limit.
+func (m *meter) admit(r *request, rt *route) error {
 	var c cost
 	if rt != nil {
 		c = rt.costFor(m.token)
@@ -116,7 +98,8 @@ func (m *meter) admit(r *request, rt *route, counted bool) error {
 	}
 	size := max(r.ContentLength, 0)
 	isSmall := r.ContentLength >= 0 && size <= maxRenewalBytes && r.Header["Content-Encoding"] == nil
-	request := access.Request{Bytes: size, Scans: c.scans, Writes: writes, Renews: c.renews && isSmall, Admitted: counted}
+	request := access.Request{Bytes: size, Scans: c.scans, Writes: writes, Renews: c.renews && isSmall}
+	request.Admitted = m.token.IsVisitor() // See visitors.admit.
 	if wait := m.limiter.Admit(m.token, request); wait > 0 {
 		return m.refuse(wait, "the token has exceeded its rate limit")
 	}
@@ -127,7 +110,7 @@ func (m *meter) admit(r *request, rt *route, counted bool) error {
 // refuse returns a RateLimited error that tells the client how long to wait before it retries.
 func (m *meter) refuse(wait time.Duration, cause string) error {
 	if m.token.IsVisitor() {
-		cause = "this address has exceeded PUBLIC_RATE, or the queries without a credential take too long together"
+		cause = exceededPublicRate
 	}
 	return errRateLimited(m.header, m.refused, wait, cause)
 }
@@ -235,48 +218,25 @@ func (m *meter) BeginScan(ctx context.Context) error {
 
 // awaitScan waits until the token has a free slot for a scan and its time budget for scans is no longer
 // overdrawn. It returns ctx.Err() if ctx ends first.
-//
-// A visitor then waits in the same way for the account of all visitors. Each address has only a few scans in that
-// queue, so the addresses take turns.
 func (m *meter) awaitScan(ctx context.Context) error {
-	leave, err := m.enterScans(ctx, m.token)
+	leave, err := enterScans(ctx, m.limiter, m.token)
 	if err != nil {
 		return err
 	}
-	if m.token.IsVisitor() {
-		leaveOwn := leave
-		leaveCrowd, err := m.enterScans(ctx, m.token.Crowd())
-		if err != nil {
-			leaveOwn()
-			return err
-		}
-		leave = func() {
-			leaveCrowd()
-			leaveOwn()
-		}
-	}
-	m.scan, m.saved = heldSlot{leave, time.Now()}, 0
+	m.scan = heldSlot{leave, time.Now()}
 	return nil
 }
 
-// enterScans implements awaitScan for one account.
-func (m *meter) enterScans(ctx context.Context, account *access.Token) (leave func(), err error) {
-	if leave, err = m.limiter.Enter(ctx, account, access.Scans); err != nil {
+// enterScans implements awaitScan for any account.
+func enterScans(ctx context.Context, limiter *access.Limiter, account *access.Token) (leave func(), err error) {
+	if leave, err = limiter.Enter(ctx, account, access.Scans); err != nil {
 		return nil, err
 	}
-	if wait := m.limiter.TimeOwed(account, access.Requests); wait > 0 && !task.Sleep(ctx, wait) {
+	if wait := limiter.TimeOwed(account, access.Requests); wait > 0 && !task.Sleep(ctx, wait) {
 		leave()
 		return nil, ctx.Err()
 	}
 	return leave, nil
-}
-
-// shared records that other requests have done the given part of the running scan's work. A bearer pays for that part
-// too, but all visitors together pay for it only once.
-func (m *meter) shared(saved time.Duration) {
-	if m != nil {
-		m.saved = saved
-	}
 }
 
 // Waited implements node.Meter.
@@ -284,10 +244,5 @@ func (m *meter) Waited(d time.Duration) { m.scan.began = m.scan.began.Add(d) }
 
 // EndScan implements node.Meter.
 func (m *meter) EndScan() {
-	m.scan.end(func(took time.Duration) {
-		m.limiter.ChargeTime(m.token, access.Requests, took-freeTime)
-		if m.token.IsVisitor() {
-			m.limiter.ChargeTime(m.token.Crowd(), access.Requests, took-m.saved-freeTime)
-		}
-	})
+	m.scan.end(func(took time.Duration) { m.limiter.ChargeTime(m.token, access.Requests, took-freeTime) })
 }

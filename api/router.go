@@ -63,7 +63,6 @@ func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set)
 		mux:       chi.NewRouter(),
 		headers:   newCommonHeaders(n, cfg.CORSOrigins),
 		auth:      newAuthenticator(cfg, n.Health.MissingKey),
-		visitors:  newVisitors(cfg, memory),
 		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),
 		bodies:    newBodyLimits(cfg),
@@ -77,6 +76,7 @@ func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set)
 		unrouted:  m.Route("", ""),
 		exchanges: sync.Pool{New: func() any { return new(exchange) }},
 	}
+	rr.visitors = newVisitors(cfg, memory, rr.limiter, m.RateLimited)
 	notFound := rr.serve(nil, rr.notFound, rr.unrouted)
 	rr.mux.NotFound(notFound)
 	rr.mux.MethodNotAllowed(notFound)
@@ -109,6 +109,7 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 		defer rr.finish(x, measured, start)
 
 		if r.Method == http.MethodOptions {
+			httpd.Tolerate(req)
 			rr.headers.cors.preflight(w)
 			return
 		}
@@ -128,12 +129,14 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 func (rr *router) admit(w *response, r *request, rt *route) error {
 	var unauthorized error
 	r.bearer, unauthorized = rr.auth.identify(r.Request)
-	if rr.visitors.mayAdmit(r.Request, rt, unauthorized) {
-		rr.visitors.identify(w, r, rt)
-		unauthorized = nil
-	}
 	if err := rr.claimConn(w, r); err != nil {
 		return err
+	}
+	if rr.visitors.mayAdmit(r.Request, rt, unauthorized) {
+		if err := rr.visitors.admit(w, r, rt); err != nil {
+			return err
+		}
+		unauthorized = nil
 	}
 	if err := r.body.expect(r.Request); err != nil {
 		return err
@@ -159,6 +162,11 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 // connection.
 func (rr *router) claimConn(w *response, r *request) error {
 	spare := httpd.IsSpare(r.Request)
+	if r.bearer.principal == nil && rr.auth.tokens != nil {
+		httpd.Tolerate(r.Request)
+	} else {
+		httpd.Know(r.Request)
+	}
 	switch {
 	case isMaintenance(r.URL.Path):
 		if spare {
@@ -167,7 +175,7 @@ func (rr *router) claimConn(w *response, r *request) error {
 		return nil
 	case r.bearer.token == nil && !spare:
 		return nil
-	case r.bearer.principal != nil && httpd.Claim(r.Request, r.bearer.token.Crowd().Bearer()):
+	case r.bearer.principal != nil && httpd.Claim(r.Request, r.bearer.token.Bearer()):
 		return nil
 	}
 	w.closeConn()

@@ -50,11 +50,14 @@ func (h *liveHandler) serve(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	query := h.db.Live(statements, body.liveEncoding())
+	encoding := body.liveEncoding()
+	if r.bearer.token.IsVisitor() {
+		encoding.Name += " for visitors" // Other users must not wait for a run that waits among the visitors.
+	}
+	query := h.db.Live(statements, encoding)
 	defer query.Close()
 	first, err := query.Start(r.deadline(), r.level)
 	h.count(&first)
-	w.meter.shared(first.Saved)
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,14 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/netip"
 	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/budget"
@@ -25,30 +28,34 @@ type Public struct {
 }
 
 const (
-	// A visitor's body has at most maxVisitorBody bytes, and must arrive within visitorBodyTime.
-	maxVisitorBody  = 64 << 10
-	visitorBodyTime = 10 * time.Second
+	// These are the limits of a visitor's request. The body must arrive within visitorBodyTime.
+	maxVisitorHeader = 32 << 10
+	maxVisitorBody   = 64 << 10
+	visitorBodyTime  = 10 * time.Second
 	// The transfers of visitors have a memory budget of their own, which is 1/transferShare of the ordinary budget.
 	transferShare = 4
-	// The open requests of visitors may take 1/openShare of the memory. A request takes about openBytes, unless its header
-	// is large. Each line of the header takes about lineBytes apart from its text.
-	openShare            = 8
-	openBytes, lineBytes = 64 << 10, 100
+	// The open requests of visitors may take 1/openShare of the memory. A request takes about openBytes.
+	openShare = 8
+	openBytes = 64 << 10
 )
+
+const exceededPublicRate = "this address has exceeded the rate of requests without a credential (PUBLIC_RATE)"
 
 // visitors holds what the requests of all visitors share. Decision 65 explains their limits.
 type visitors struct {
 	tokens  *access.Visitors
+	limiter *access.Limiter
+	refused prometheus.Counter
 	proxies []netip.Prefix
 	bodies  *bodyLimits
 	budget  *budget.Budget
-	// maxConns is Config.MaxConns, and open is the weight of the running requests, including live queries.
+	// maxConns is Config.MaxConns, and opened is the number of the running requests, including live queries.
 	maxConns int64
-	open     atomic.Int64
+	opened   atomic.Int64
 }
 
 // newVisitors returns nil unless cfg has a public set.
-func newVisitors(cfg *Config, memory *budget.Budget) *visitors {
+func newVisitors(cfg *Config, memory *budget.Budget, limiter *access.Limiter, refused prometheus.Counter) *visitors {
 	if cfg.Public == nil {
 		return nil
 	}
@@ -59,7 +66,7 @@ func newVisitors(cfg *Config, memory *budget.Budget) *visitors {
 	}
 	return &visitors{
 		tokens: access.NewVisitors(cfg.Public.Set, cfg.Public.Rate), proxies: cfg.Public.TrustedProxies,
-		bodies: bodies, budget: memory.Part(transferShare), maxConns: int64(cfg.MaxConns),
+		limiter: limiter, refused: refused, bodies: bodies, budget: memory.Part(transferShare), maxConns: int64(cfg.MaxConns),
 	}
 }
 
@@ -72,41 +79,70 @@ func (v *visitors) mayAdmit(r *http.Request, rt *route, unauthorized error) bool
 	return r.Header["Authorization"] == nil && r.Header["X-Api-Key"] == nil && !r.URL.Query().Has("access_token")
 }
 
-// identify makes r the request of a visitor, with a visitor's token and limits. It must precede any use of the body.
-func (v *visitors) identify(w *response, r *request, rt *route) {
+// admit makes r the request of a visitor, with a visitor's token and limits. It must precede any use of the body. Anybody can
+// be a visitor, so the request must be within its rate and within the limit for all visitors before it may wait for anything.
+func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 	token := v.tokens.Token(httpd.ClientAddress(r.Request, v.proxies))
 	r.bearer = bearer{token: token, principal: token.Principal}
-	r.Request = r.WithContext(node.WithVisitorLimits(r.Context()))
+	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), v.enterCrowd))
 	r.body.limits = v.bodies
 	w.join(v.budget, rt.memoryKind(), r.Request)
+
+	size := min(max(r.ContentLength, 0), int64(v.bodies.maxBytes))
+	if wait := v.limiter.Admit(token, access.Request{Bytes: size}); wait > 0 {
+		err = errRateLimited(w.Header(), v.refused, wait, exceededPublicRate)
+	} else if headerBytes(r.Request) > maxVisitorHeader {
+		err = fault.New(fault.PayloadTooLarge, "the request's header is too large")
+	} else if r.leave, err = v.open(); err == nil {
+		httpd.Host(r.Request)
+		return nil
+	}
+	if r.ContentLength != 0 {
+		w.setReadDeadline(time.Now().Add(lingerTime)) // net/http reads the body before it responds.
+	}
+	return err
 }
 
-// enter counts r as open until leave is called. Each request counts as a connection, even over HTTP/2.
-func (v *visitors) enter(r *http.Request) (leave func(), err error) {
-	limit, setting := resources.HeapLimit()/openShare/openBytes, "give it more memory"
-	if half := v.maxConns / 2; v.maxConns > 0 && half < limit {
-		limit, setting = half, "raise its limit of open files (ulimit -n, LimitNOFILE)"
-	}
-	weight := weightOf(r)
-	leave = func() { v.open.Add(-weight) }
-	if v.open.Add(weight) > limit {
-		leave()
-		return nil, fault.New(fault.Overloaded,
-			"this node serves %d requests and live queries without a credential, which is its limit: ask another node, or %s",
-			limit, setting)
-	}
-	return leave, nil
-}
-
-// weightOf returns the number of ordinary requests that take as much memory as r.
-func weightOf(r *http.Request) int64 {
+// headerBytes estimates the memory of the header of r.
+func headerBytes(r *http.Request) int {
+	const lineBytes = 100 // the memory of a line apart from its text
 	size := len(r.RequestURI)
 	for name, values := range r.Header {
 		for _, value := range values {
 			size += lineBytes + len(name) + len(value)
 		}
 	}
-	return 1 + int64(size)/(openBytes/4)
+	return size
+}
+
+// open counts a request as open until leave is called. Each request counts as a connection, even over HTTP/2.
+func (v *visitors) open() (leave func(), err error) {
+	limit, remedy := resources.HeapLimit()/openShare/openBytes, "give it more memory"
+	if half := v.maxConns / 2; v.maxConns > 0 && half < limit {
+		limit, remedy = half, "raise its limit of open files (ulimit -n, LimitNOFILE)"
+	}
+	leave = func() { v.opened.Add(-1) }
+	if v.opened.Add(1) > limit {
+		leave()
+		return nil, fault.New(fault.Overloaded,
+			"this node serves %d requests and live queries without a credential, which is its limit: ask another node, or %s",
+			limit, remedy)
+	}
+	return leave, nil
+}
+
+// enterCrowd implements node.Crowd with the scan time of one account. A query has passed the same limits for its address
+// before, so each address has only a few queries in this queue, and the addresses take turns.
+func (v *visitors) enterCrowd(ctx context.Context) (leave func(ran time.Duration), err error) {
+	crowd := v.tokens.Crowd()
+	leaveSlot, err := enterScans(ctx, v.limiter, crowd)
+	if err != nil {
+		return nil, fault.New(fault.Overloaded, "the queries without a credential take too long together on this node")
+	}
+	return func(ran time.Duration) {
+		v.limiter.ChargeTime(crowd, access.Requests, ran-freeTime)
+		leaveSlot()
+	}, nil
 }
 
 // explainToVisitor returns the error that the sender of r gets in place of f. Unless a visitor calls a public query, the
@@ -118,7 +154,7 @@ func (r *request) explainToVisitor(f fault.Error) fault.Error {
 	switch f.Code {
 	case fault.Forbidden:
 		f.Message = access.ErrNotPublic.Message
-	case fault.InvalidArgument, fault.Unprocessable, fault.UnsupportedMediaType:
+	case fault.InvalidArgument, fault.Unprocessable, fault.UnsupportedMediaType, fault.PayloadTooLarge:
 		if r.calls {
 			return f
 		}

@@ -2,9 +2,11 @@ package api
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/go-chi/chi/v5"
@@ -97,7 +99,8 @@ func TestVisitorsCallOnlyPublicQueries(t *testing.T) {
 		f.post(path, `{"sql":"CALL me","params":{"_sub":"ann"}}`).want(t, 401, "unauthorized")
 		f.post(path, `{"sql":"CALL numbers"}`).has(t, 400, "needs for :n")
 		f.post(path, `{"sql":"CALL numbers","params":{"n":"`+strings.Repeat("1", maxVisitorBody)+`"}}`).
-			has(t, 413, "without a credential")
+			has(t, 401, "the limit without a credential")
+		f.do("POST", path, callTotal, headers{"Cookie": strings.Repeat("x", maxVisitorHeader)}).has(t, 401, "header is too large")
 	}
 	f.post(livePath, `{"statements":[`+callTotal+`,{"sql":"CALL me"}]}`).has(t, 401, `"operation":1`)
 	f.post(queryPath, `{"sql":"CALL total","transaction":"1"}`).want(t, 401, "unauthorized")
@@ -113,7 +116,7 @@ func TestEveryLiveRunOfAVisitorIsChecked(t *testing.T) {
 		"DROP TABLE kissvdb_statements",
 	} {
 		f := newPublicFixture(t, nil)
-		// This bearer shares the visitor's runs for as long as both may have them.
+		// This bearer follows the same text, and may go on with a text that depends on the user.
 		f.subscribe(callTotal, customer(t, 7, func(c *access.Claims) { c.SQL.Set, c.SQL.Statements = "site", nil }))
 		visitor := f.subscribe(callTotal, nil)
 		visitor.wantEvent("result", `"n":0`)
@@ -137,6 +140,8 @@ func TestVisitorsHaveARateForEachAddress(t *testing.T) {
 		{"192.0.2.9, ::ffff:192.0.2.1", "CALL total", 429},
 		{"192.0.2.2", "SELECT 1", 401},
 		{"192.0.2.2", "CALL total", 429},
+		{"192.0.2.3", strings.Repeat("x", maxVisitorBody), 401},
+		{"192.0.2.3", "CALL total", 429},
 		{"2001:db8::1", "CALL total", 200},
 		{"2001:db8::ffff:2", "CALL total", 429},
 		{"2001:db8:0:1::1", "CALL total", 200},
@@ -163,7 +168,7 @@ func TestVisitorsGetNoUnlimitedQuery(t *testing.T) {
 func TestVisitorsShareOneAllowanceOfTime(t *testing.T) {
 	t.Parallel()
 	f := newPublicFixture(t, nil)
-	limiter, crowd := f.server.router.limiter, f.server.router.visitors.tokens.Token(netip.Addr{}).Crowd()
+	limiter, crowd := f.server.router.limiter, f.server.router.visitors.tokens.Crowd()
 	for i := 0; limiter.TimeOwed(crowd, access.Requests) == 0; i++ {
 		if i == 250 {
 			t.Fatal("the queries of different addresses do not add up")
@@ -176,8 +181,7 @@ func TestVisitorsHoldHalfOfTheConnections(t *testing.T) {
 	t.Parallel()
 	const conns = 12
 	f := newPublicFixture(t, func(c *Config) { c.MaxConns = conns })
-	f.subscribe(callTotal, headers{"Cookie": strings.Repeat("x", openBytes/4)}).wantEvent("result") // It counts twice.
-	for i := range conns/2 - 2 {
+	for i := range conns / 2 {
 		f.subscribe(callTotal, from(fmt.Sprint("192.0.2.", i))).wantEvent("result")
 	}
 	f.do("POST", livePath, callTotal, from("192.0.2.99")).has(t, 503, "without a credential")
@@ -185,9 +189,43 @@ func TestVisitorsHoldHalfOfTheConnections(t *testing.T) {
 
 	f.runScript("DELETE FROM kissvdb_statements")
 	testenv.WaitFor(t, func() error {
-		if open := f.server.router.visitors.open.Load(); open != 0 {
+		if open := f.server.router.visitors.opened.Load(); open != 0 {
 			return fmt.Errorf("%d requests count as open after all have ended", open)
 		}
 		return nil
 	})
+}
+
+// TestStrangersMakeWay fills the connections with visitors, and with requests whose bodies never arrive.
+func TestStrangersMakeWay(t *testing.T) {
+	t.Parallel()
+	const conns = 16
+	f := newPublicFixture(t, func(c *Config) { c.MaxConns, c.SpareConns = conns, 2 })
+	visitor := f.subscribe(callTotal, nil)
+	visitor.wantEvent("result")
+	var closed atomic.Int64
+	for i := range 2 * conns {
+		start := []string{"POST /v1/sql/exec", "GET /livez", "OPTIONS /v1/sql/live"}[i%3]
+		conn := f.stall(start + " HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n{")
+		go func() {
+			_, _ = io.Copy(io.Discard, conn)
+			closed.Add(1)
+		}()
+		testenv.Until(t, func() bool { return int64(i+2)-closed.Load() <= conns/2 })
+	}
+	f.runScript("INSERT INTO votes VALUES (1)")
+	visitor.wantEvent("result", `"n":1`)
+
+	var users []*eventReader
+	for i := range conns - 1 {
+		users = append(users, f.subscribe(callTotal, customer(t, i, func(c *access.Claims) { c.SQL.Set, c.SQL.Statements = "site", nil })))
+		users[i].wantEvent("result")
+	}
+	for range conns {
+		f.post(queryPath, callTotal) // Whatever its outcome is, it must not close the connection of a user.
+	}
+	f.runScript("INSERT INTO votes VALUES (2)")
+	for _, user := range users {
+		user.wantEvent("result", `"n":2`)
+	}
 }

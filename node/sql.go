@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -106,6 +107,9 @@ type Rows struct {
 	s      *SQL
 	turn   *admission.Turn
 	reader *sqlite.Reader
+	// leaveCrowd is the result of joinCrowd, and began is when the query got its turn.
+	leaveCrowd func(ran time.Duration)
+	began      time.Time
 }
 
 // SQLSink receives the columns of a query and then its rows.
@@ -121,18 +125,28 @@ func (s *SQL) rows(ctx context.Context, kind admission.Kind, r Read) (*Rows, err
 		return nil, err
 	}
 	s.queries().YieldQuery(ctx)
-	turn, _, err := s.n.beginSearch(ctx, kind, r)
+	if err := s.n.awaitReadable(ctx, r); err != nil {
+		return nil, err
+	}
+	leaveCrowd, err := joinCrowd(ctx, r.Meter)
 	if err != nil {
 		return nil, err
 	}
+	turn, err := s.n.awaitTurn(ctx, r.scoped(kind), r.Meter)
+	if err != nil {
+		leaveCrowd(0)
+		return nil, err
+	}
+	s.n.clockFor(r) // SQL reads the clock itself, but the caller needs r.Observed.
 	// A restart of the WAL holds new queries back, so it must not have to wait for the whole queue.
 	s.queries().YieldAdmittedQuery(ctx)
 	reader, offset, err := s.reader(ctx)
 	if err != nil {
 		turn.End()
+		leaveCrowd(0)
 		return nil, err
 	}
-	return &Rows{Offset: offset, s: s, turn: turn, reader: reader}, nil
+	return &Rows{Offset: offset, s: s, turn: turn, reader: reader, leaveCrowd: leaveCrowd, began: time.Now()}, nil
 }
 
 // Query runs a statement that only reads, and returns all rows. ctx must be the context with which r was prepared.
@@ -173,6 +187,7 @@ func (r *Rows) Linger(ctx context.Context) error { return r.s.queries().Linger(c
 func (r *Rows) Close() {
 	r.reader.Close()
 	r.turn.End()
+	r.leaveCrowd(time.Since(r.began))
 }
 
 // reader returns a reader that sees the database at the returned offset.

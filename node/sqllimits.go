@@ -9,7 +9,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
-	"github.com/kissvdb/kissvdb/internal/admission"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -19,15 +18,6 @@ const longStatement = time.Second
 // WithQueryLimits returns a context in which SQL queries use the given limits instead of the defaults.
 func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Context {
 	return sqlite.WithQueryLimits(ctx, limits)
-}
-
-// visitorTime is the processor time that the query of a visitor may use.
-const visitorTime = time.Second
-
-// WithVisitorLimits returns a context for the queries of a client that anybody can be. They get little processor time, and
-// their live runs share one line with the runs of all other visitors.
-func WithVisitorLimits(ctx context.Context) context.Context {
-	return admission.InOneLine(sqlite.WithProcessorTime(ctx, visitorTime))
 }
 
 // Abort rolls back the statement or transaction that holds the SQL write lock. It reports whether anything

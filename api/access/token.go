@@ -47,7 +47,6 @@ type Token struct {
 	keys        []state.Span // the key ranges that the token may read
 	account     accountID
 	providerKey *openid.Key // the key that has signed a provider's token; nil for the cluster's own tokens
-	crowd       *Token      // set only in the token of a visitor; see Crowd
 }
 
 // FromProvider reports whether the OpenID provider has issued the token.

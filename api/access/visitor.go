@@ -34,20 +34,14 @@ func (v *Visitors) Token(address netip.Addr) *Token {
 		address = network.Addr()
 	}
 	account := allVisitors + accountID(address.AsSlice())
-	return &Token{Rate: v.crowd.Rate, Principal: []byte(account), set: v.set, account: account, crowd: v.crowd}
+	return &Token{Rate: v.crowd.Rate, Principal: []byte(account), set: v.set, account: account}
 }
+
+// Crowd returns a token that stands for all visitors together. It serves only to identify their common account.
+func (v *Visitors) Crowd() *Token { return v.crowd }
 
 // IsVisitor reports whether t stands for a request without a credential.
-func (t *Token) IsVisitor() bool { return t != nil && t.crowd != nil }
-
-// Crowd returns the token that stands for all visitors together if t is a visitor's token, and otherwise t itself. The
-// result serves only to identify an account.
-func (t *Token) Crowd() *Token {
-	if t.IsVisitor() {
-		return t.crowd
-	}
-	return t
-}
+func (t *Token) IsVisitor() bool { return t != nil && t.set != nil && t.set.public }
 
 // ErrNotPublic refuses a visitor's request. It is the same for all causes, so that it does not reveal which texts exist.
 var ErrNotPublic = fault.New(fault.Forbidden, `without a credential, only a query of the set in PUBLIC_SQL_SET can be `+

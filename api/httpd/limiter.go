@@ -29,18 +29,19 @@ const (
 //
 // If no connection can be evicted, for example because all carry event streams, the new connection is
 // accepted as a "spare". Spare connections have their own limit and evict each other. Once its request is
-// authenticated, a connection can also displace a connection of a token that uses more than its share; see
-// shares.go.
+// authenticated, a connection can also displace the connection of a stranger (see strangers.go), or of a token
+// that uses more than its share (see shares.go).
 type limiter struct {
 	maxClients int // Zero means no limit.
 	maxSpare   int
 
 	// mu guards the following fields and all slots.
-	mu      sync.Mutex
-	clients int
-	shares  shares
+	mu        sync.Mutex
+	clients   int
+	shares    shares
+	strangers strangers
 
-	// These are queues of *slot, oldest first. A client connection is in no queue while its request is
+	// These are queues of *slot, oldest first. A client connection is in none of them while its request is
 	// being handled.
 	pending   list.List // client connections that have not sent a request yet
 	idle      list.List // client connections that are between two requests
@@ -59,6 +60,7 @@ type slot struct {
 
 	// The following fields are atomic, because handlers read them without holding limiter.mu.
 	spare    atomic.Bool // whether the connection is a spare, which does not count against maxClients
+	known    atomic.Bool // see Know
 	released atomic.Bool // whether the connection is closed, or about to be
 }
 
@@ -145,6 +147,9 @@ func (l *limiter) setState(s *slot, state http.ConnState) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if state == http.StateIdle {
+		s.known.Store(false)
+	}
 	switch spare := s.spare.Load(); {
 	case s.released.Load():
 	case state == http.StateIdle && spare:

@@ -146,8 +146,8 @@ func Disconnect(r *http.Request) {
 // Claim counts the connection of r against the share of bearer until the connection is idle again. bearer
 // identifies the holder of a token, and is empty for the API key.
 //
-// If connections are scarce, Claim makes room by closing a connection of the token holder with the most
-// connections. It returns false if that would not make the distribution fairer; the handler should then
+// If connections are scarce, Claim makes room by closing a stranger's connection, or else a connection of the token holder
+// with the most connections. It returns false if that would not make the distribution fairer; the handler should then
 // respond briefly and close the connection. If Claim returns true, the connection is no longer a spare.
 func Claim(r *http.Request, bearer string) bool {
 	s, ok := r.Context().Value(slotKey{}).(*slot)

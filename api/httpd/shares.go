@@ -73,7 +73,11 @@ func (l *limiter) claim(s *slot, bearer string) (victim *slot, ok bool) {
 	}
 	isToken := bearer != ""
 	tokensAreFull := l.shares.total >= max(l.maxClients-max(l.maxClients/reserveDivisor, 1), 1)
-	if s.spare.Load() || isToken && tokensAreFull {
+	exceedsShares := isToken && tokensAreFull
+	if s.spare.Load() && !exceedsShares {
+		victim = l.strangers.victim()
+	}
+	if victim == nil && (s.spare.Load() || exceedsShares) {
 		has := l.shares.count(bearer)
 		if !isToken {
 			has = l.clients - l.shares.total
@@ -81,6 +85,8 @@ func (l *limiter) claim(s *slot, bearer string) (victim *slot, ok bool) {
 		if victim = l.shares.newestOfLargest(has + 1); victim == nil {
 			return nil, false
 		}
+	}
+	if victim != nil {
 		l.releaseLocked(victim)
 	}
 	if s.spare.Load() {

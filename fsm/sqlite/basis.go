@@ -52,7 +52,7 @@ func (r *Reader) Observe(ctx context.Context, x *record.SQLStatement) (res recor
 	host := &r.c.host
 	clockReads, draws := host.ClockReads, host.Draws
 	reads := host.RecordReads(func() { res, err = r.Query(ctx, &Query{SQLStatement: *x}) })
-	if errors.Is(err, errResultTooLarge) {
+	if errors.Is(err, errResultTooLarge) || errors.Is(err, errTooLargeForAllowance) {
 		err = ErrLiveTooLarge
 	}
 	if err != nil {

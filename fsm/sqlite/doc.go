@@ -35,6 +35,7 @@
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, linger.go    the type Queries, which reads concurrently with writes
+//	allowance.go                                 the small limits of queries that anybody may send
 //	eviction.go                                  ending queries whose disk space the writes need
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	basis.go                                     what a live query depends on

@@ -56,14 +56,13 @@ type budget struct {
 	host  *engine.Host
 
 	// The fields below are set only for queries, which can also time out.
-	deadline      time.Time
-	end           time.Time     // the end of the request's own timeout, or zero if it has none
-	pinned        bool          // see isLate
-	threadEnd     time.Duration // the threadTime at which a pinned query has used up processorTime
-	processorTime time.Duration // QueryTime, or the limit of WithProcessorTime
-	lifted        bool          // true if the request's own timeout replaces the default limits
-	evicted       *atomic.Bool  // set by Reader.watchSpace
-	timedOut      bool          // the query was canceled or its deadline has passed
+	deadline  time.Time
+	end       time.Time     // the end of the request's own timeout, or zero if it has none
+	pinned    bool          // see isLate
+	threadEnd time.Duration // the threadTime at which a pinned query has used up QueryTime
+	lifted    bool          // true if the request's own timeout replaces the default limits
+	evicted   *atomic.Bool  // set by Reader.watchSpace
+	timedOut  bool          // the query was canceled or its deadline has passed
 }
 
 func newBudget() *budget {

@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -103,19 +102,10 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 	return context.WithValue(ctx, queryLimitsKey{}, limits)
 }
 
-type processorTimeKey struct{}
-
-// WithProcessorTime returns a context whose queries may use the given processor time instead of QueryTime.
-func WithProcessorTime(ctx context.Context, limit time.Duration) context.Context {
-	return context.WithValue(ctx, processorTimeKey{}, limit)
-}
-
 // queryBudget returns the budget of a query.
 func queryBudget(ctx context.Context) *budget {
 	left, now := newBudget(), time.Now()
 	left.Context, left.evicted = ctx, new(atomic.Bool)
-	limit, _ := ctx.Value(processorTimeKey{}).(time.Duration)
-	left.processorTime = cmp.Or(limit, QueryTime)
 	if limits, ok := ctx.Value(queryLimitsKey{}).(record.SQLLimits); ok {
 		left.end, left.lifted = now.Add(limits.Timeout()), limits.Lifted()
 	}
@@ -133,11 +123,8 @@ func (b *budget) renew(now time.Time) {
 	}
 	b.setSteps(maxSteps)
 	b.unpin()
-	b.setDeadline(now.Add(b.unpinnedTime()))
+	b.setDeadline(now.Add(unpinnedTime))
 }
-
-// unpinnedTime returns the first part of the processor time. It counts in full, so that short queries need no measurement.
-func (b *budget) unpinnedTime() time.Duration { return b.processorTime / 10 }
 
 // setDeadline sets the deadline, but not beyond the request's own timeout.
 func (b *budget) setDeadline(deadline time.Time) {
@@ -148,20 +135,27 @@ func (b *budget) setDeadline(deadline time.Time) {
 }
 
 // isLate reports whether a query has run out of time. After unpinnedTime, only the processor time of the query counts
-// against its limit. To measure that time, isLate pins the goroutine to its thread until unpin is called.
+// against QueryTime. To measure that time, isLate pins the goroutine to its thread until unpin is called.
 func (b *budget) isLate() bool {
 	if time.Until(b.deadline) >= 0 {
 		return false
 	}
 	now := time.Now()
-	if !b.deadline.Equal(b.end) {
-		if !b.pinned {
-			runtime.LockOSThread()
-			b.pinned, b.threadEnd = true, threadTime()+b.processorTime-b.unpinnedTime()
-		}
+	switch {
+	case b.deadline.Equal(b.end):
+	case b.pinned:
 		b.setDeadline(now.Add(b.threadEnd - threadTime()))
+	default:
+		b.pin(now, QueryTime-unpinnedTime)
 	}
 	return now.After(b.deadline)
+}
+
+// pin pins the goroutine to its thread, and gives the query so much more processor time.
+func (b *budget) pin(now time.Time, processorTime time.Duration) {
+	runtime.LockOSThread()
+	b.pinned, b.threadEnd = true, threadTime()+processorTime
+	b.setDeadline(now.Add(processorTime))
 }
 
 // unpin releases the thread to which isLate has pinned the goroutine, if any.
@@ -183,6 +177,9 @@ func threadTime() time.Duration {
 func (b *budget) errLate() *fault.Error {
 	if b.deadline.Equal(b.end) {
 		return ErrTimeout
+	}
+	if allowance := allowanceOf(b.Context); allowance > 0 {
+		return errAllowance(allowance)
 	}
 	return withAdvice(refuseAs(sqlite3.INTERRUPT, "the statement takes too long"))
 }

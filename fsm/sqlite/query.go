@@ -12,8 +12,8 @@ import (
 )
 
 // QueryTime is the processor time that a query may use. The limit on VM steps is not enough, because a single step can
-// take long if its values are large.
-const QueryTime = 10 * time.Second
+// take long if its values are large. The first unpinnedTime counts in full, so that short queries need no measurement.
+const QueryTime, unpinnedTime = 10 * time.Second, time.Second
 
 // Query is a read-only statement whose rows are collected in memory.
 type Query struct {
@@ -47,9 +47,18 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 		left.result.limit = largeResult()
 		tooLarge = errTransactionResultTooLarge
 	}
+	if allowance := allowanceOf(ctx); allowance > 0 {
+		tooLarge = errTooLargeForAllowance
+		defer r.useAllowance(left, allowance)()
+	}
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
-		if res, err = r.c.results(s, left); err == nil && r.c.host.Meter.Steps > left.steps {
-			err = errSteps // A function call was skipped at the step limit, so the rows may be wrong.
+		// A function call is skipped at the limits, so the rows may be wrong.
+		switch res, err = r.c.results(s, left); {
+		case err != nil:
+		case left.timedOut:
+			err = sqlite3.INTERRUPT
+		case r.c.host.Meter.Steps > left.steps:
+			err = errSteps
 		}
 		_, res.Types = s.columns()
 		return err

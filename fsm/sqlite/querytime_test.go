@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,21 +25,6 @@ func TestWaitsCountOnlyAgainstTheStatementTimeout(t *testing.T) {
 	}
 }
 
-// The thread's clock is real in this test.
-func TestWithProcessorTime(t *testing.T) {
-	const limit = 50 * time.Millisecond
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	began := threadTime()
-	left := queryBudget(WithProcessorTime(t.Context(), limit))
-	defer left.unpin()
-	for !left.isLate() {
-	}
-	if used := threadTime() - began; used < limit-left.unpinnedTime() || used > QueryTime/2 {
-		t.Errorf("the query has used %v", used)
-	}
-}
-
 // The thread's clock is real in this test, and only the waits are simulated.
 func TestOnlyWorkUsesUpTheQueryTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -53,7 +37,7 @@ func TestOnlyWorkUsesUpTheQueryTime(t *testing.T) {
 					t.Fatalf("row %d is late although the query has only waited", row)
 				}
 			}
-			left.threadEnd -= QueryTime - left.unpinnedTime() - 20*time.Millisecond // Skip most of the work.
+			left.threadEnd -= QueryTime - unpinnedTime - 20*time.Millisecond // Skip most of the work.
 			for checks := 0; !left.isLate(); checks++ {
 				if checks == 1_000_000 {
 					t.Fatalf("the work for row %d does not use up its time", row)

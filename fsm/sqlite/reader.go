@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -87,6 +88,8 @@ type Reader struct {
 	version watch.Version
 	// schemaDue is true from Begin until loadSchema has succeeded.
 	schemaDue bool
+	// spent is the processor time of the queries that have had an allowance.
+	spent time.Duration
 
 	// busy is held while a statement runs, except while a stream passes a row to its Sink.
 	busy sync.Mutex

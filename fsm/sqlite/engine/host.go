@@ -44,6 +44,9 @@ type Host struct {
 	BeforeWrite func(bytes int)
 	// MayAccess, unless it is nil, is called before every read and write. Returning false interrupts the statement.
 	MayAccess func(bytes int, write bool) bool
+	// Overdue, unless it is nil, is called whenever Meter has counted another pollSteps. Returning true interrupts the
+	// statement.
+	Overdue func() bool
 
 	generator     generator
 	limits        Limits

@@ -104,8 +104,9 @@ func (h *Host) meteredFunction(name string, call func(int32, int32, int32)) any 
 
 // Spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
 func (h *Host) Spend(steps int) bool {
+	polls := h.Overdue != nil && h.Meter.Steps/pollSteps != (h.Meter.Steps+steps)/pollSteps
 	h.Meter.Steps += steps
-	if h.Meter.Steps+h.Meter.HiddenSteps <= h.Meter.limit {
+	if h.Meter.Steps+h.Meter.HiddenSteps <= h.Meter.limit && (!polls || !h.Overdue()) {
 		return true
 	}
 	h.env.Xsqlite3_interrupt(h.db)
