@@ -174,6 +174,8 @@ func (r *Reader) explain(left *budget, err error) error {
 	case lost != nil:
 		r.drop()
 		return errMemory()
+	case f != nil && allowanceOf(left.Context) > 0:
+		return f
 	case f != nil:
 		return withAdvice(f)
 	}
