@@ -54,6 +54,16 @@ func TestSpread(t *testing.T) {
 	}
 }
 
+func TestBeside(t *testing.T) {
+	a, b := results{{"", "ms"}: {10, 30, 90}}, results{{"", "ms"}: {20}}
+	if got, err := a.Beside(b, "ms"); got != "30.0 (10.0 to 90.0) | 20.0 (20.0 to 20.0) | 1.50" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if _, err := a.Beside(results{}, "ms"); err == nil {
+		t.Error("a missing result is no error")
+	}
+}
+
 // TestPage checks that docs/BENCHMARKS.md has a placeholder for each table, and no other tables.
 func TestPage(t *testing.T) {
 	content, err := os.ReadFile("../../" + page)

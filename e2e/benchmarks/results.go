@@ -86,6 +86,20 @@ func (r results) Spread(name, unit string) (string, error) {
 	return fmt.Sprintf("%s (%s to %s)", number(values[len(values)/2]), number(values[0]), number(values[len(values)-1])), nil
 }
 
+// Beside returns three cells of a table: the spread of the benchmark "" in r and in other, and the ratio of their medians.
+func (r results) Beside(other results, unit string) (string, error) {
+	var spreads [2]string
+	var medians [2]float64
+	for i, side := range []results{r, other} {
+		var err error
+		if spreads[i], err = side.Spread("", unit); err != nil {
+			return "", err
+		}
+		medians[i], _ = side.Median("", unit) // Spread has found the values.
+	}
+	return fmt.Sprintf("%s | %s | %.2f", spreads[0], spreads[1], medians[0]/medians[1]), nil
+}
+
 // Fastest returns the highest median of queries per second among the sub-benchmarks of parent that reach
 // the given recall.
 func (r results) Fastest(parent string, recall float64) (float64, error) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,18 @@ type request []byte
 func newRequest(method, path, body string) request {
 	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\n"+
 		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", method, path, len(body), body)
+}
+
+// A header tells a node who sends a request. The zero value stands for no header.
+type header struct{ name, value string }
+
+// with returns r with the header added.
+func (r request) with(h header) request {
+	if h == (header{}) {
+		return r
+	}
+	line, rest, _ := bytes.Cut(r, []byte("\r\n"))
+	return fmt.Appendf(nil, "%s\r\n%s: %s\r\n%s", line, h.name, h.value, rest)
 }
 
 // An outcome is the way in which a call has ended.
@@ -167,7 +180,7 @@ func (c *callers) send(to *node, r request, deadline time.Time) (int, error) {
 	}
 	// A node may respond and close the connection before it has read the body. Any other cause of a failed
 	// write makes the read fail too.
-	_, unsent := conn.Write(r)
+	_, unsent := conn.Write(r.with(to.sender))
 	response, err := http.ReadResponse(conn.in, nil)
 	if err != nil {
 		conn.close()

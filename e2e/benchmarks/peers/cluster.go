@@ -22,6 +22,15 @@ type node struct {
 	args    []string
 	env     []string
 	cmd     *exec.Cmd
+	// sender is added to the requests of callers and of postTo.
+	sender header
+}
+
+// as returns the same node for another sender.
+func (n *node) as(sender header) *node {
+	other := *n
+	other.sender = sender
+	return &other
 }
 
 func (n *node) start() error {

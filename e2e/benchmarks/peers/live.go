@@ -28,6 +28,8 @@ type liveLoad struct {
 	queries func(*node) (func(i int) string, error)
 	// write returns the i-th write. If it is nil, every write goes to liveTable and changes all results.
 	write func(i int) liveWrite
+	// senders returns who opens the i-th subscription. If it is nil, the node needs no credential.
+	senders func(i int) header
 }
 
 // A liveWrite is the body of a write, and the range of subscriptions whose results it changes.
@@ -85,6 +87,17 @@ type liveTrial struct {
 }
 
 func runLiveTrial(ctx context.Context, program, parent string, load liveLoad) (string, error) {
+	return onNewNode(ctx, program, parent, load.senders != nil, func(n *node) (string, error) {
+		limited, cancel := context.WithTimeout(ctx, *duration+*loadTime+2*longPatience)
+		defer cancel()
+		t := &liveTrial{cluster: cluster{nodes: []*node{n}}, load: load, target: n}
+		return t.measure(limited)
+	})
+}
+
+// onNewNode calls measure with a single node that has liveTable and the table of createTable. If public is set, the
+// node has publicSettings and their statements.
+func onNewNode(ctx context.Context, program, parent string, public bool, measure func(*node) (string, error)) (string, error) {
 	dir, err := os.MkdirTemp(parent, "")
 	if err != nil {
 		return "", err
@@ -93,23 +106,25 @@ func runLiveTrial(ctx context.Context, program, parent string, load liveLoad) (s
 	address := freeAddresses(1)[0]
 	_, port, _ := net.SplitHostPort(address)
 	n := &node{address: address, args: []string{program, "serve", "--data-dir", dir, "--port", port, "--sqlite-enabled"}}
-	t := &liveTrial{cluster: cluster{nodes: []*node{n}, dial: dialKissVDB}, load: load, target: n}
-	defer t.stop()
-	if err := t.start(); err != nil {
+	setup := append(createTable(), liveTable.create())
+	if public {
+		n.env, n.sender = publicSettings(), bearer(apiKey)
+		setup = append(setup, createStatements()...)
+	}
+	defer n.stop()
+	if err := n.start(); err != nil {
 		return "", err
 	}
-	limited, cancel := context.WithTimeout(ctx, *duration+*loadTime+2*longPatience)
-	defer cancel()
-	if err := retry(limited, func() error { return t.call(n, probe) }); err != nil {
+	if err := retry(ctx, func() error { return sendEach(n, newRequest("PUT", "/v1/state/probe", `{"value":1}`)) }); err != nil {
 		return "", err
 	}
-	if err := checkLiveQueries(limited, n); err != nil {
+	if err := checkLiveQueries(ctx, n); err != nil {
 		return "", err
 	}
-	if err := sendEach(n, append(createTable(), liveTable.create())...); err != nil {
+	if err := sendEach(n, setup...); err != nil {
 		return "", err
 	}
-	return t.measure(limited)
+	return measure(n)
 }
 
 // measure returns values and units in the format of Go benchmarks.
@@ -148,7 +163,7 @@ func (t *liveTrial) measure(ctx context.Context) (string, error) {
 func (t *liveTrial) open(ctx context.Context, n int, query func(i int) string) error {
 	for first := 0; first < n; first += openingBatch {
 		batch := series(min(openingBatch, n-first), func(i int) *subscription {
-			return newSubscription(ctx, t.target, query(first+i))
+			return newSubscription(ctx, t.targetOf(first+i), query(first+i))
 		})
 		for _, s := range batch {
 			if err := s.await(versionWrite{}).err; err != nil {
@@ -158,6 +173,14 @@ func (t *liveTrial) open(ctx context.Context, n int, query func(i int) string) e
 		t.subscriptions = append(t.subscriptions, batch...)
 	}
 	return nil
+}
+
+// targetOf returns the node as the i-th subscription addresses it.
+func (t *liveTrial) targetOf(i int) *node {
+	if t.load.senders == nil {
+		return t.target
+	}
+	return t.target.as(t.load.senders(i))
 }
 
 func (t *liveTrial) idleBytes(ctx context.Context) (int, error) {

@@ -12,6 +12,7 @@
 //	peers -kissvdb PROGRAM live       live queries on a single node
 //	peers -kissvdb PROGRAM viewers    live queries that share their runs
 //	peers -kissvdb PROGRAM owners     live queries of users who each follow their own rows
+//	peers -kissvdb PROGRAM visitors   queries without a credential, beside the same queries with tokens
 //	peers -kissvdb PROGRAM uploads    large uploads over HTTP/2
 //	peers -kissvdb PROGRAM far-sql    SQL writes when the nodes are far apart
 //
@@ -40,10 +41,10 @@ var (
 	release  = flag.String("release", "", "another program of KissVDB, which live, viewers and owners measure too")
 	count    = flag.Int("count", 3, "number of runs")
 	duration = flag.Duration("duration", 2*time.Second, "duration of a run of a load")
-	keys     = flag.Int("keys", 100_000, "number of keys of a load")
+	keys     = flag.Int("keys", 100_000, "number of keys of a load, or of forwarded addresses")
 	only     = flag.String("only", "", "run only the trials or rows whose names contain one of these, such as 80ms/etcd or find,text")
 
-	loadTime = flag.Duration("load", 10*time.Second, "duration of each load of bystanders, live, viewers and owners")
+	loadTime = flag.Duration("load", 10*time.Second, "duration of each load of bystanders, live, viewers, owners and visitors")
 
 	overloadTime = flag.Duration("overload", 10*time.Second, "duration of an overload; 0 omits it")
 	patientTime  = flag.Duration("patient", 3*time.Second, "how long the patient callers of overload send requests; 0 omits them")
@@ -120,13 +121,15 @@ func run(ctx context.Context, mode string) error {
 		return measureViewers(ctx, dir)
 	case "owners":
 		return measureOwners(ctx, dir)
+	case "visitors":
+		return measureVisitors(ctx, dir)
 	case "uploads":
 		return measureUploads(ctx, dir)
 	case "far-sql":
 		return measureFarSQL(ctx, dir)
 	}
 	return errors.New("usage: peers [flags] " +
-		"load|libraries|memory|lock|failover|network|overload|bystanders|live|viewers|owners|uploads|far-sql")
+		"load|libraries|memory|lock|failover|network|overload|bystanders|live|viewers|owners|visitors|uploads|far-sql")
 }
 
 // with starts clusters, calls measure, and stops them again.

@@ -35,7 +35,7 @@ func checkLiveQueries(ctx context.Context, n *node) error {
 
 // subscribe sends a live query on a connection of its own, and passes the events to read.
 func subscribe(ctx context.Context, to *node, query string, read func(io.Reader) error) (int, error) {
-	return postTo(ctx, overHTTP1(), to.url()+livePath, query, read)
+	return postTo(ctx, overHTTP1(), to, livePath, query, read)
 }
 
 // A versionTable is the name of an SQL table whose first row counts the writes to the table. A result that contains this
@@ -55,8 +55,13 @@ func (t versionTable) increment() string {
 
 // join returns the body of a query that joins t with the rows of createTable after the i-th. Every write changes its result.
 func (t versionTable) join(i int) string {
-	return fmt.Sprintf(`{"sql":"SELECT version, i.id, name FROM items i JOIN %s v ON v.id = i.id %% %d `+
-		`WHERE i.id > ? AND i.id <= ? ORDER BY v.id","params":[%d,%d]}`, t, joinedRows, i, i+joinedRows)
+	return fmt.Sprintf(`{"sql":%q,"params":[%d,%d]}`, t.joinText("?", "?"), i, i+joinedRows)
+}
+
+// joinText returns the SQL of join, given the expressions for the bounds of the ids.
+func (t versionTable) joinText(after, last string) string {
+	return fmt.Sprintf("SELECT version, i.id, name FROM items i JOIN %s v ON v.id = i.id %% %d "+
+		"WHERE i.id > %s AND i.id <= %s ORDER BY v.id", t, joinedRows, after, last)
 }
 
 // versionIn returns the version in the first row of a result. Decoding all of the JSON would take the processors
@@ -90,7 +95,7 @@ func writeSteadily(ctx context.Context, to *node, body func(i int) string, rate 
 		w := &writes[i]
 		writers.running.Go(func() {
 			w.call = writers.record(due, func() (int, error) {
-				return postTo(ctx, transport, to.url()+"/v1/sql/exec", body(i), w.readVersion)
+				return postTo(ctx, transport, to, "/v1/sql/exec", body(i), w.readVersion)
 			})
 		})
 	}

@@ -48,10 +48,13 @@ func transfer(t *http.Transport, r *http.Request, read func(io.Reader) error) (i
 }
 
 // postTo transfers a POST request with the given body.
-func postTo(ctx context.Context, t *http.Transport, url, body string, read func(io.Reader) error) (int, error) {
-	r, err := http.NewRequestWithContext(ctx, "POST", url, strings.NewReader(body))
+func postTo(ctx context.Context, t *http.Transport, to *node, path, body string, read func(io.Reader) error) (int, error) {
+	r, err := http.NewRequestWithContext(ctx, "POST", to.url()+path, strings.NewReader(body))
 	if err != nil {
 		return 0, err
+	}
+	if to.sender != (header{}) {
+		r.Header.Set(to.sender.name, to.sender.value)
 	}
 	return transfer(t, r, read)
 }
