@@ -123,8 +123,9 @@ func TestProxies(t *testing.T) {
 	}
 }
 
-// startProxy starts one of the proxyKinds in front of the three nodes, and returns a client of it.
-func startProxy(t *testing.T, name string, nodes []string) *harness.Client {
+// startProxy starts one of the proxyKinds in front of the three nodes, and returns a client of it. The flags are
+// added to its command.
+func startProxy(t *testing.T, name string, nodes []string, flags ...string) *harness.Client {
 	t.Helper()
 	for _, kind := range proxyKinds {
 		if kind.name != name {
@@ -136,7 +137,7 @@ func startProxy(t *testing.T, name string, nodes []string) *harness.Client {
 		if err := os.WriteFile(config, []byte(manualConfig(t, nodes, kind.file, dir, address)), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		args := kind.command(dir, config, address)
+		args := append(kind.command(dir, config, address), flags...)
 		cmd := exec.Command(args[0], args[1:]...)
 		log := harness.NewLog(t)
 		cmd.Stdout, cmd.Stderr = log, log

@@ -32,6 +32,7 @@ sub vcl_init {
 
 sub vcl_recv {
     set req.backend_hint = nodes.backend();
+    set req.http.X-Forwarded-For = client.ip;   # replaces what the client claims
     set req.url = regsub(req.url, "^/kiss/", "/");
     if (req.url ~ "^/v1/backup([?]|$)") {
         return (pipe);                  # otherwise a slow download stays whole in memory
