@@ -217,6 +217,26 @@ func TestRefusedValues(t *testing.T) {
 	}
 }
 
+// TestPublicSettings checks that the settings for visitors reach voters and read replicas unchanged.
+func TestPublicSettings(t *testing.T) {
+	const rate, proxies = `{"requests":0.5,"bytes":1000000,"streams":20}`, "10.42.0.0/16, fd00::/8"
+	r := release{}.upgrade(t, "{readReplicas: 1, env: {PUBLIC_SQL_SET: site, PUBLIC_RATE: '"+rate+"', TRUSTED_PROXIES: '"+proxies+"'}}")
+	for _, set := range []string{"kissvdb", "kissvdb-read"} {
+		env := find[*apps.StatefulSet](t, r, set).Spec.Template.Spec.Containers[0].Env
+		for name, value := range map[string]string{
+			"PUBLIC_SQL_SET": "site", "PUBLIC_RATE": rate, "TRUSTED_PROXIES": proxies, "SQLITE_ENABLED": "1",
+		} {
+			if !slices.Contains(env, core.EnvVar{Name: name, Value: value}) {
+				t.Errorf("%s lacks %s=%s: %v", set, name, value, env)
+			}
+		}
+	}
+	// Without quotes, YAML reads the rate as a map.
+	if _, err := r.render("env: {PUBLIC_RATE: " + rate + "}"); err == nil || !strings.Contains(err.Error(), "PUBLIC_RATE") {
+		t.Errorf("got %v, want a refusal of PUBLIC_RATE", err)
+	}
+}
+
 // TestLargeNumbers checks that a number reaches the pods with all its digits, or is refused.
 func TestLargeNumbers(t *testing.T) {
 	for values, name := range map[string]string{

@@ -25,7 +25,7 @@ resources:
   limits: {memory: 1Gi}
 
 # Environment variables for the nodes (see docs/SETTINGS.md). They override the chart's own variables.
-# Put ids that look like numbers in quotes.
+# Put JSON, and ids that look like numbers, in quotes.
 env:
   SQLITE_ENABLED: "1"
 # Names of Secrets with further variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
