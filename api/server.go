@@ -18,7 +18,7 @@
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, signin.go, grants.go            authentication and authorization
-//	visitors.go                              public queries, which need no credential
+//	visitors.go, crowd.go                    public queries, which need no credential
 //	rate.go, audit.go                        rate limits; the audit log and the slow request log
 //	limits.go, conditional.go                size limits, and conditional requests
 //	unknown.go                               unknown parameters and JSON fields

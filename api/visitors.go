@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/netip"
@@ -44,6 +43,7 @@ const exceededPublicRate = "this address has exceeded the rate of requests witho
 // visitors holds what the requests of all visitors share. Decision 65 explains their limits.
 type visitors struct {
 	tokens  *access.Visitors
+	crowd   *crowd
 	limiter *access.Limiter
 	refused prometheus.Counter
 	proxies []netip.Prefix
@@ -64,8 +64,9 @@ func newVisitors(cfg *Config, memory *budget.Budget, limiter *access.Limiter, re
 	if bodies.maxBytes > maxVisitorBody {
 		bodies.maxBytes, bodies.setting = maxVisitorBody, "the limit without a credential"
 	}
+	tokens := access.NewVisitors(cfg.Public.Set, cfg.Public.Rate)
 	return &visitors{
-		tokens: access.NewVisitors(cfg.Public.Set, cfg.Public.Rate), proxies: cfg.Public.TrustedProxies,
+		tokens: tokens, crowd: &crowd{account: tokens.Crowd(), limiter: limiter, refused: refused}, proxies: cfg.Public.TrustedProxies,
 		limiter: limiter, refused: refused, bodies: bodies, budget: memory.Part(transferShare), maxConns: int64(cfg.MaxConns),
 	}
 }
@@ -84,7 +85,7 @@ func (v *visitors) mayAdmit(r *http.Request, rt *route, unauthorized error) bool
 func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 	token := v.tokens.Token(httpd.ClientAddress(r.Request, v.proxies))
 	r.bearer = bearer{token: token, principal: token.Principal}
-	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), v.enterCrowd))
+	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), v.crowd.gateFor(w)))
 	r.body.limits = v.bodies
 	w.join(v.budget, rt.memoryKind(), r.Request)
 
@@ -129,20 +130,6 @@ func (v *visitors) open() (leave func(), err error) {
 			limit, remedy)
 	}
 	return leave, nil
-}
-
-// enterCrowd implements node.Crowd with the scan time of one account. A query has passed the same limits for its address
-// before, so each address has only a few queries in this queue, and the addresses take turns.
-func (v *visitors) enterCrowd(ctx context.Context) (leave func(ran time.Duration), err error) {
-	crowd := v.tokens.Crowd()
-	leaveSlot, err := enterScans(ctx, v.limiter, crowd)
-	if err != nil {
-		return nil, fault.New(fault.Overloaded, "the queries without a credential take too long together on this node")
-	}
-	return func(ran time.Duration) {
-		v.limiter.ChargeTime(crowd, access.Requests, ran-freeTime)
-		leaveSlot()
-	}, nil
 }
 
 // explainToVisitor returns the error that the sender of r gets in place of f. Unless a visitor calls a public query, the

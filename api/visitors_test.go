@@ -177,6 +177,21 @@ func TestVisitorsShareOneAllowanceOfTime(t *testing.T) {
 	}
 }
 
+func TestVisitorsAreRefusedBehindALongBacklog(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, nil)
+	crowd := f.server.router.visitors.crowd
+	crowd.waiting.Add(100)
+	leave, _ := crowd.enter(t.Context())
+	leave(maxBacklog / 2)
+	a := f.post(queryPath, callTotal)
+	if a.has(t, 429, "take too long together"); a.header.Get("Retry-After") == "" {
+		t.Error("the refusal has no Retry-After")
+	}
+	crowd.waiting.Add(-100)
+	f.post(queryPath, callTotal).contains(t, "rows")
+}
+
 func TestVisitorsHoldHalfOfTheConnections(t *testing.T) {
 	t.Parallel()
 	const conns = 12

@@ -23,8 +23,8 @@ var floorPlan = map[string][]string{
 	"api": {
 		"api/access", "api/budget", "api/coding", "api/hrana", "api/httpd", "api/metrics", "api/openid", "api/wire", "fsm", "fsm/doc",
 		"fsm/event", "fsm/filter", "fsm/plan", "fsm/record", "fsm/search", "fsm/sqlite/syntax", "fsm/state", "fsm/vector",
-		"internal/fault", "internal/quickjson", "internal/task", "node", "node/archive", "node/backup", "node/cluster",
-		"node/embedding", "node/livequery",
+		"internal/fault", "internal/quickjson", "internal/resources", "internal/task", "node", "node/archive", "node/backup",
+		"node/cluster", "node/embedding", "node/livequery",
 	},
 	"api/access": {
 		"api/openid", "api/wire", "fsm/doc", "fsm/filter", "fsm/record", "fsm/sqlite/syntax", "fsm/state", "internal/fault",
