@@ -21,16 +21,18 @@ const textVersions = 3
 // is stored, it inserts a row that no client has written.
 func callText(version int) string {
 	return fmt.Sprintf("INSERT INTO audit (t) SELECT iif(sql LIKE '%%%d', :t, 'of a replaced text') "+
-		"FROM kissvdb_statements WHERE %[1]d = %[1]d", version)
+		"FROM kissvdb_statements WHERE name = 'add' AND %[1]d = %[1]d", version)
 }
 
-// setTables returns the statements that create the set "app". The text is changed through a view, because the checkers
-// take all rows that a statement has changed directly for rows of "audit".
+// setTables returns the statements that create the set "app" and the public set "site". The text of "app" is changed through a
+// view, because the checkers take all rows that a statement has changed directly for rows of "audit".
 func setTables() []string {
 	return []string{
-		"CREATE TABLE kissvdb_statements AS SELECT 'app' AS set_name, 'add' AS name, '' AS sql",
+		"CREATE TABLE kissvdb_statements AS SELECT 'app' AS set_name, 'add' AS name, '' AS sql " +
+			"UNION ALL SELECT 'site', 'accounts', '" + selectAccounts + "'",
 		"CREATE VIEW texts AS SELECT sql FROM kissvdb_statements",
-		"CREATE TRIGGER replaces INSTEAD OF INSERT ON texts BEGIN UPDATE kissvdb_statements SET sql = new.sql; END",
+		"CREATE TRIGGER replaces INSTEAD OF INSERT ON texts BEGIN " +
+			"UPDATE kissvdb_statements SET sql = new.sql WHERE name = 'add'; END",
 		fmt.Sprintf("INSERT INTO texts VALUES (CAST(x'%x' AS TEXT))", callText(0)),
 	}
 }

@@ -9,16 +9,16 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// followAccounts runs a live query of the ledger until ctx is done, and keeps its result in r.live. It records each
-// result as a query at its offset, so that the checkers detect wrong rows and partial transactions.
+// followAccounts runs a visitor's live query of the ledger until ctx is done, and keeps its result in r.live. It records
+// each result as a query at its offset, so that the checkers detect wrong rows and partial transactions.
 func (r *run) followAccounts(ctx context.Context, id int) error {
-	c, err := r.client(apiKey)
+	c, err := r.client("")
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	var offset uint64
-	for live, err := range c.MinOffset(prepared).LiveQuery(ctx, selectAccounts) {
+	for live, err := range c.MinOffset(prepared).LiveQuery(ctx, "CALL accounts") {
 		if ctx.Err() != nil {
 			break
 		}

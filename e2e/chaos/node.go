@@ -16,6 +16,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
@@ -213,6 +214,7 @@ func (s *server) serve(ctx, abort context.Context) error {
 	s.opened()
 	server := api.New(api.Config{
 		APIKey:         apiKey,
+		Public:         &api.Public{Set: "site", Rate: access.Rate{Streams: 100}},
 		RequestTimeout: 10 * time.Second,
 		MaxBodyBytes:   largestWrite, MaxJSONBytes: largestWrite, MaxKeyLen: 512, MaxCollectionLen: 64, MaxIDLen: 128,
 		MaxVectorDim: 4096, MaxK: 256, MaxStateBatch: 256, MaxVectorBatch: 256, MaxDocFind: 100,

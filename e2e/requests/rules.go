@@ -12,13 +12,16 @@ import (
 )
 
 // ruleOracle checks that the access rules in tokens are enforced. A user with a write rule may write only
-// that user's own items, and a read-only user must not change anything.
+// that user's own items, and a read-only user must not change anything. A visitor may only call queries.
 func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
 	if req.Bearer == "key" {
 		return nil, nil
 	}
 	before := r.primary.node.Offset()
-	return func(*response) error {
+	return func(res *response) error {
+		if req.Bearer == grammar.Visitor && res.Code == http.StatusOK && !isForVisitors(req) {
+			return fail("a visitor has been served", "%s", res)
+		}
 		if r.primary.node.Offset() == before {
 			return nil
 		}
@@ -36,6 +39,16 @@ func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
 		}
 		return nil
 	}, nil
+}
+
+// isForVisitors reports whether req may succeed without a credential.
+func isForVisitors(req *grammar.Request) bool {
+	switch path, _, _ := strings.Cut(req.Path, "?"); path {
+	case "/v1/sql/query", "/v1/sql/live":
+		return strings.Contains(req.Body, "CALL ")
+	default:
+		return path == "/v1/health" || !strings.HasPrefix(path, "/v1/") && !strings.HasSuffix(path, "/pipeline")
+	}
 }
 
 // checkOwner returns a failure if event shows a write that bearer is not allowed to make.

@@ -19,15 +19,21 @@ var Owners = map[string]string{"ann": "owner", "bob": "from.id"}
 // Unruled is the collection in which the users' writes are not restricted by an access rule.
 const Unruled = "w"
 
+// Visitor is the user who sends no credential. The set "app" is public on the nodes that get such requests.
+const Visitor = "visitor"
+
 // Token returns the credential of the user named bearer:
 //
-//   - The user "key" gets APIKey.
+//   - The user "key" gets APIKey, and Visitor gets "".
 //   - A user in Owners gets a token that may write keys, SQL, the collection Unruled, and the user's own items.
 //     It may also call the statement set "app".
 //   - Any other user gets a token that may only read the items of the user "ann".
 func Token(bearer string, rate access.Rate) (string, error) {
-	if bearer == "key" {
+	switch bearer {
+	case "key":
 		return APIKey, nil
+	case Visitor:
+		return "", nil
 	}
 	claims := access.Claims{Rate: rate}
 	claims.Subject, claims.ExpiresAt = bearer, jwt.NewNumericDate(time.Now().AddDate(1, 0, 0))

@@ -64,7 +64,9 @@ func (r *Request) HTTP(ctx context.Context, base, token string) (*http.Request, 
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Authorization", "Bearer "+token)
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
 	if r.Body != "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
