@@ -109,7 +109,6 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 		defer rr.finish(x, measured, start)
 
 		if r.Method == http.MethodOptions {
-			httpd.Tolerate(req)
 			rr.headers.cors.preflight(w)
 			return
 		}
@@ -162,9 +161,7 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 // connection.
 func (rr *router) claimConn(w *response, r *request) error {
 	spare := httpd.IsSpare(r.Request)
-	if r.bearer.principal == nil && rr.auth.tokens != nil {
-		httpd.Tolerate(r.Request)
-	} else {
+	if r.bearer.principal != nil || rr.auth.tokens == nil {
 		httpd.Know(r.Request)
 	}
 	switch {

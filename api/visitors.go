@@ -94,8 +94,7 @@ func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 		err = errRateLimited(w.Header(), v.refused, wait, exceededPublicRate)
 	} else if headerBytes(r.Request) > maxVisitorHeader {
 		err = fault.New(fault.PayloadTooLarge, "the request's header is too large")
-	} else if r.leave, err = v.open(); err == nil {
-		httpd.Host(r.Request)
+	} else if r.leave, err = v.open(r.Request); err == nil {
 		return nil
 	}
 	if r.ContentLength != 0 {
@@ -116,20 +115,23 @@ func headerBytes(r *http.Request) int {
 	return size
 }
 
-// open counts a request as open until leave is called. Each request counts as a connection, even over HTTP/2.
-func (v *visitors) open() (leave func(), err error) {
+// open counts r as open until leave is called. Each request counts as a connection, even over HTTP/2.
+func (v *visitors) open(r *http.Request) (leave func(), err error) {
 	limit, remedy := resources.HeapLimit()/openShare/openBytes, "give it more memory"
 	if half := v.maxConns / 2; v.maxConns > 0 && half < limit {
 		limit, remedy = half, "raise its limit of open files (ulimit -n, LimitNOFILE)"
 	}
-	leave = func() { v.opened.Add(-1) }
 	if v.opened.Add(1) > limit {
-		leave()
+		v.opened.Add(-1)
 		return nil, fault.New(fault.Overloaded,
 			"this node serves %d requests and live queries without a credential, which is its limit: ask another node, or %s",
 			limit, remedy)
 	}
-	return leave, nil
+	release := httpd.Host(r)
+	return func() {
+		release()
+		v.opened.Add(-1)
+	}, nil
 }
 
 // explainToVisitor returns the error that the sender of r gets in place of f. Unless a visitor calls a public query, the

@@ -1,13 +1,13 @@
 package api
 
 import (
+	"bufio"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -211,36 +211,49 @@ func TestVisitorsHoldHalfOfTheConnections(t *testing.T) {
 	})
 }
 
-// TestStrangersMakeWay fills the connections with visitors, and with requests whose bodies never arrive.
+// TestStrangersMakeWay fills the connections with a visitor, and with requests whose bodies never arrive. Users must get all
+// connections that tokens may have, and keep them.
 func TestStrangersMakeWay(t *testing.T) {
 	t.Parallel()
 	const conns = 16
-	f := newPublicFixture(t, func(c *Config) { c.MaxConns, c.SpareConns = conns, 2 })
-	visitor := f.subscribe(callTotal, nil)
-	visitor.wantEvent("result")
-	var closed atomic.Int64
+	f := newPublicFixture(t, func(c *Config) { c.MaxConns, c.RequestTimeout = conns, time.Hour })
+	f.subscribe(callTotal, nil).wantEvent("result")
 	for i := range 2 * conns {
-		start := []string{"POST /v1/sql/exec", "GET /livez", "OPTIONS /v1/sql/live"}[i%3]
-		conn := f.stall(start + " HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n{")
-		go func() {
-			_, _ = io.Copy(io.Discard, conn)
-			closed.Add(1)
-		}()
-		testenv.Until(t, func() bool { return int64(i+2)-closed.Load() <= conns/2 })
+		start := []string{"POST /v1/sql/exec", "GET /livez", "OPTIONS /v1/sql/live", "OPTIONS *"}[i%4]
+		f.stall(start + " HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n{")
 	}
-	f.runScript("INSERT INTO votes VALUES (1)")
-	visitor.wantEvent("result", `"n":1`)
+	// try sends a request on a new connection, and returns the body of the response if it has succeeded.
+	try := func(path, body, header string) *bufio.Reader {
+		c := f.dial()
+		fmt.Fprintf(c.conn, "POST %s HTTP/1.1\r\nHost: x\r\n%sContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+			path, header, len(body), body)
+		if res, err := http.ReadResponse(c.r, nil); err == nil && res.StatusCode == 200 {
+			return bufio.NewReader(res.Body)
+		}
+		c.conn.Close()
+		return nil
+	}
 
-	var users []*eventReader
-	for i := range conns - 1 {
-		users = append(users, f.subscribe(callTotal, customer(t, i, func(c *access.Claims) { c.SQL.Set, c.SQL.Statements = "site", nil })))
-		users[i].wantEvent("result")
+	users := make([]*bufio.Reader, conns-1)
+	for i := range users {
+		token := customer(t, i, func(c *access.Claims) { c.SQL.Set, c.SQL.Statements = "site", nil })
+		testenv.Until(t, func() bool {
+			users[i] = try(livePath, callTotal, "Authorization: "+token["Authorization"]+"\r\n")
+			return users[i] != nil
+		})
 	}
 	for range conns {
-		f.post(queryPath, callTotal) // Whatever its outcome is, it must not close the connection of a user.
+		try(livePath, callTotal, "")
 	}
-	f.runScript("INSERT INTO votes VALUES (2)")
-	for _, user := range users {
-		user.wantEvent("result", `"n":2`)
+	testenv.Until(t, func() bool {
+		return try("/v1/sql/exec", `{"sql":"INSERT INTO votes VALUES (1)"}`, "X-API-Key: "+signingKey+"\r\n") != nil
+	})
+	for i, events := range users {
+		for line := ""; !strings.Contains(line, `"n":1`); {
+			var err error
+			if line, err = events.ReadString('\n'); err != nil {
+				t.Fatalf("user %d has lost the connection: %v", i, err)
+			}
+		}
 	}
 }

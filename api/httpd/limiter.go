@@ -57,10 +57,12 @@ type slot struct {
 	queue    *list.List // the queue that contains the slot, or nil
 	element  *list.Element
 	holding  holding
+	// toleratedSince is when the slot has joined strangers.tolerated, and guests is the number of its calls of Host.
+	toleratedSince time.Time
+	guests         int
 
 	// The following fields are atomic, because handlers read them without holding limiter.mu.
 	spare    atomic.Bool // whether the connection is a spare, which does not count against maxClients
-	known    atomic.Bool // see Know
 	released atomic.Bool // whether the connection is closed, or about to be
 }
 
@@ -111,6 +113,8 @@ func (l *limiter) chooseVictim(now time.Time) (victim *slot, spare bool) {
 		return nil, false
 	case l.idle.Len() > 0:
 		return oldest(&l.idle), false
+	case l.strangers.count() > l.maxClients/2 && l.strangers.lingering() != nil:
+		return l.strangers.lingering(), false
 	case l.pending.Len() > 0 && now.Sub(oldest(&l.pending).accepted) > pendingGrace:
 		return oldest(&l.pending), false
 	case l.idleSpare.Len()+l.busySpare.Len() < l.maxSpare:
@@ -147,9 +151,6 @@ func (l *limiter) setState(s *slot, state http.ConnState) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if state == http.StateIdle {
-		s.known.Store(false)
-	}
 	switch spare := s.spare.Load(); {
 	case s.released.Load():
 	case state == http.StateIdle && spare:
@@ -158,9 +159,10 @@ func (l *limiter) setState(s *slot, state http.ConnState) {
 		s.moveTo(&l.idle)
 		l.shares.remove(s)
 	case !spare:
-		s.moveTo(nil)
+		l.strangers.tolerate(s)
 	case l.clients < l.maxClients:
 		l.promote(s)
+		l.strangers.tolerate(s)
 	default:
 		s.moveTo(&l.busySpare)
 	}

@@ -3,85 +3,76 @@ package httpd
 import (
 	"container/list"
 	"net/http"
+	"time"
 )
 
-// strangers tracks the busy connections that have carried only requests without a valid credential. They make way for
-// every client that has one, and take at most about half of the connections. strangers is guarded by limiter.mu.
+// strangers tracks the busy connections on which no request has shown a valid credential. Every connection begins as such,
+// so requests that never reach a handler count too. When the server is full, strangers make way for every client with a
+// credential, and beyond half of the connections for every new connection. strangers is guarded by limiter.mu.
 type strangers struct {
 	// Both queues hold *slot, oldest first. The server has agreed to keep the connections in hosted. Those in tolerated
 	// should be about to end, but a slow client can draw out even a refusal.
 	hosted, tolerated list.List
 }
 
-// victim returns the connection that makes way first, or nil if there is none.
+func (g *strangers) count() int { return g.hosted.Len() + g.tolerated.Len() }
+
+func (g *strangers) tolerate(s *slot) {
+	s.toleratedSince = time.Now()
+	s.moveTo(&g.tolerated)
+}
+
+// lingering returns the connection that has been tolerated the longest. It returns nil unless that connection has had the
+// time to show its credential.
+func (g *strangers) lingering() *slot {
+	if g.tolerated.Len() == 0 || time.Since(oldest(&g.tolerated).toleratedSince) < burstGrace {
+		return nil
+	}
+	return oldest(&g.tolerated)
+}
+
+// victim returns the connection that makes way for a client with a credential, or nil if there is none.
 func (g *strangers) victim() *slot {
-	if s := firstUnknown(&g.tolerated, g.tolerated.Front); s != nil {
+	if s := g.lingering(); s != nil || g.hosted.Len() == 0 {
 		return s
 	}
-	return firstUnknown(&g.hosted, g.hosted.Back)
+	return g.hosted.Back().Value.(*slot)
 }
 
-// firstUnknown returns the slot at one end of queue. It first removes the slots that a credential has reached since.
-func firstUnknown(queue *list.List, end func() *list.Element) *slot {
-	for queue.Len() > 0 {
-		s := end().Value.(*slot)
-		if !s.known.Load() {
-			return s
-		}
-		s.moveTo(nil)
-	}
-	return nil
-}
-
-// Know records that r has a valid credential, or needs none on any route. Its connection, which over HTTP/2 may also carry
-// the requests of strangers, does not count as a stranger's until it is idle again.
-func Know(r *http.Request) {
-	if s, ok := r.Context().Value(slotKey{}).(*slot); ok && !s.known.Load() {
-		s.known.Store(true)
-	}
-}
-
-// Tolerate records that r has no valid credential. If strangers have half of the connections, it closes the connection that
-// has been tolerated the longest.
-func Tolerate(r *http.Request) {
+// withSlot calls change with the slot of r and the lock of its limiter, unless the connections are unlimited.
+func withSlot(r *http.Request, change func(*slot, *strangers)) {
 	s, ok := r.Context().Value(slotKey{}).(*slot)
 	if !ok || s.limiter.maxClients == 0 {
 		return
 	}
-	if victim := s.limiter.tolerate(s); victim != nil {
-		go victim.conn.Close() // Closing a TLS connection writes to it.
-	}
+	s.limiter.mu.Lock()
+	defer s.limiter.mu.Unlock()
+	change(s, &s.limiter.strangers)
 }
 
-func (l *limiter) tolerate(s *slot) (victim *slot) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.queue != nil || s.released.Load() || s.known.Load() {
-		return nil
-	}
-	g := &l.strangers
-	// Health checks and refusals need some room even if the hosted connections fill the half.
-	if g.tolerated.Len() >= max(l.maxClients/2-g.hosted.Len(), l.maxSpare) {
-		victim = firstUnknown(&g.tolerated, g.tolerated.Front)
-	}
-	if victim != nil {
-		l.releaseLocked(victim)
-	}
-	s.moveTo(&g.tolerated)
-	return victim
+// Know records that r has a valid credential, or needs none on any route. Its connection, which over HTTP/2 may also carry
+// the requests of strangers, does not count as a stranger's until it has been idle again.
+func Know(r *http.Request) {
+	withSlot(r, func(s *slot, g *strangers) {
+		if s.queue == &g.tolerated || s.queue == &g.hosted {
+			s.moveTo(nil)
+		}
+	})
 }
 
-// Host protects the tolerated connection of r from other strangers. The caller must limit such requests to half of the
-// connections.
-func Host(r *http.Request) {
-	s, ok := r.Context().Value(slotKey{}).(*slot)
-	if !ok {
-		return
-	}
-	l := s.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.queue == &l.strangers.tolerated {
-		s.moveTo(&l.strangers.hosted)
+// Host protects the connection of r, which has no credential, from new connections until release is called. The caller
+// must limit such requests to half of the connections.
+func Host(r *http.Request) (release func()) {
+	withSlot(r, func(s *slot, g *strangers) {
+		if s.guests++; s.queue == &g.tolerated {
+			s.moveTo(&g.hosted)
+		}
+	})
+	return func() {
+		withSlot(r, func(s *slot, g *strangers) {
+			if s.guests--; s.guests == 0 && s.queue == &g.hosted {
+				g.tolerate(s)
+			}
+		})
 	}
 }
