@@ -4145,17 +4145,21 @@ components:
       description: |
         An array of values by position, or an object of values by name for `:a`, `@a` and `$a`. `true` and `false` become 1 and 0. A whole
         number that fits in 64 bits is an integer, any other number a real. `{"blob": "AQID"}` is a blob in base64.
+
+        In the object of a `CALL`, a value can also be an array of any JSON values. It is bound as JSON text without white space, for
+        `json_each`. With other SQL, an array gets 400.
       nullable: true
       x-oneOf:
         - {type: array, items: {$ref: '#/components/schemas/SQLParam'}}
         - {type: object, nullable: true, additionalProperties: {$ref: '#/components/schemas/SQLParam'}}
     SQLParam:
       nullable: true
-      description: Null, a boolean, a number, a string or an `SQLBlob`.
+      description: Null, a boolean, a number, a string, an `SQLBlob`, or in a `CALL` an array.
       x-oneOf:
         - {type: boolean}
         - {type: number}
         - {type: string}
+        - {type: array, items: {}}
         - {$ref: '#/components/schemas/SQLBlob'}
     SQLBlob:
       type: object

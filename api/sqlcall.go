@@ -123,10 +123,12 @@ func callParams(params jsontext.Value) (jsontext.Value, error) {
 		return params, nil
 	}
 	// Clients send an empty array for no parameters.
-	positional, err := decodeParams(params)
-	if positional.Len() > 0 {
-		return nil, fault.New(fault.InvalidArgument, "CALL takes its params by name: params must be an object")
+	if params.Kind() == '[' {
+		for range wire.Elements(params) {
+			return nil, fault.New(fault.InvalidArgument, "CALL takes its params by name: params must be an object")
+		}
 	}
+	_, err := decodeParams(params)
 	return nil, err
 }
 

@@ -62,6 +62,32 @@ func TestCallsOfASet(t *testing.T) {
 	}
 }
 
+func TestArraysInCalls(t *testing.T) {
+	t.Parallel()
+	const each = "SELECT quote(value) FROM json_each(:list)"
+	const list = `[9007199254740993, -9223372036854775808, 0.1, 5.0, "ñ😀\ud83d\ude00", true, null, [[1]], {"blob": "AQ"}]`
+	const want = `[["9007199254740993"],["-9223372036854775808"],["0.1"],["5.0"],["'ñ😀😀'"],["1"],["NULL"],["'[[1]]'"],` +
+		`["'{\"blob\":\"AQ\"}'"]]`
+	texts := map[string]string{
+		"each": each,
+		"add":  "INSERT INTO orders SELECT :_me, value FROM json_each(:list) RETURNING hex(item)",
+	}
+	f := newShopFixture(t)
+	f.runScript(shopText("each", texts["each"]) + shopText("add", texts["add"]))
+	for _, claim := range []func(*access.Claims){useShop, func(c *access.Claims) { c.SQL.Statements = texts }} {
+		user := customer(t, 7, claim)
+		const call = `{"sql":"CALL each","rows":"arrays","params":{"list":` + list + `}}`
+		f.do("POST", "/v1/sql/query", call, user).contains(t, want)
+		events := f.openEvents("POST", "/v1/sql/live", call, user)
+		if frame := events.frame(); !strings.Contains(frame, want) {
+			t.Errorf("got %q, want %s", frame, want)
+		}
+		events.close()
+		f.do("POST", "/v1/sql/exec", `{"sql":"CALL add","rows":"arrays","params":{"list":["é","a\u0000b"]}}`, user).
+			contains(t, `[["C3A9"],["610062"]]`)
+	}
+}
+
 func TestTextOfSeveralStatements(t *testing.T) {
 	t.Parallel()
 	f := newShopFixture(t)

@@ -37,6 +37,8 @@ func TestRowFormats(t *testing.T) {
 		`{"sql":"SELECT 1","rows":"array"}`:              `rows must be \"objects\" or \"arrays\"`,
 		`{"sql":"SELECT 1","big_integers":true}`:         `big_integers must be a string`,
 		`{"sql":"SELECT :a","params":{"a":{"x":"AQI"}}}`: `unsupported parameter type`,
+		`{"sql":"SELECT :a","params":{"a":[1]}}`:         `an array works only in the request of a CALL`,
+		`{"sql":"SELECT ?","params":[[1]]}`:              `json_each`,
 	} {
 		if a := f.post(queryPath, body); a.status/100 != 4 || !strings.Contains(a.body, want) {
 			t.Errorf("%s: %d %s", body, a.status, a.body)

@@ -166,7 +166,7 @@ func (t *Text) bind(object jsontext.Value, signed signedParams) (iter.Seq[record
 				wire.Clip(name))
 		}
 	}
-	sent, err := wire.DecodeNamedSQLParams(object)
+	sent, err := wire.DecodeCallParams(object)
 	if err != nil {
 		return nil, err
 	}

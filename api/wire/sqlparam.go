@@ -28,13 +28,24 @@ func DecodeSQLParam(v jsontext.Value) (record.SQLValue, error) {
 	case '{':
 		return decodeBlob(v)
 	case '[':
-		return record.SQLValue{}, errParamType
+		return record.SQLValue{}, errArrayParam
 	}
 	if n, err := strconv.ParseInt(string(v), 10, 64); err == nil {
 		return record.SQLValue{Type: record.SQLInteger, Int: n}, nil
 	}
 	f, _ := strconv.ParseFloat(string(v), 64) // A number that is out of range becomes infinity, as in SQLite.
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
+}
+
+// decodeCallParam is like DecodeSQLParam, but an array becomes its JSON text. The text has no white space, so that it
+// does not depend on the sender's encoder. Its numbers and strings keep their bytes.
+func decodeCallParam(v jsontext.Value) (record.SQLValue, error) {
+	if v.Kind() != '[' {
+		return DecodeSQLParam(v)
+	}
+	text := v.Clone()
+	err := text.Compact()
+	return record.SQLValue{Type: record.SQLText, Bytes: text}, err
 }
 
 // NamedSQLParams is a decoded object of named SQL parameters. It takes about as much memory as the JSON, whereas a map
@@ -47,13 +58,22 @@ type NamedSQLParams struct {
 
 // DecodeNamedSQLParams decodes an object of named SQL parameters. A nil object has no parameters.
 func DecodeNamedSQLParams(object jsontext.Value) (*NamedSQLParams, error) {
+	return decodeNamed(object, DecodeSQLParam)
+}
+
+// DecodeCallParams is like DecodeNamedSQLParams for the parameters of a CALL, among which an array becomes JSON text.
+func DecodeCallParams(object jsontext.Value) (*NamedSQLParams, error) {
+	return decodeNamed(object, decodeCallParam)
+}
+
+func decodeNamed(object jsontext.Value, decode func(jsontext.Value) (record.SQLValue, error)) (*NamedSQLParams, error) {
 	count := 0
 	for range Members(object) {
 		count++
 	}
 	p := &NamedSQLParams{seed: maphash.MakeSeed(), entries: make([]byte, 0, len(object)), index: make([]nameRef, 0, count)}
 	for name, v := range Members(object) {
-		value, err := DecodeSQLParam(v)
+		value, err := decode(v)
 		if err != nil {
 			return nil, err
 		}
@@ -77,8 +97,12 @@ func (p *NamedSQLParams) Get(name string) (value record.SQLValue, ok bool) {
 	return record.SQLValue{}, false
 }
 
-var errParamType = fault.New(fault.InvalidArgument,
-	`unsupported parameter type (only null, bool, number, string and {"blob": base64})`)
+var (
+	errParamType = fault.New(fault.InvalidArgument,
+		`unsupported parameter type (only null, bool, number, string, {"blob": base64}, and an array in a CALL)`)
+	errArrayParam = fault.New(fault.InvalidArgument, `unsupported parameter type: an array works only in the request of `+
+		`a CALL by a token or a visitor; elsewhere pass a string such as "[1,2]", for "IN (SELECT value FROM json_each(:ids))"`)
+)
 
 func decodeBlob(object jsontext.Value) (record.SQLValue, error) {
 	var text jsontext.Value
