@@ -174,6 +174,8 @@ type core struct {
 	budget  retryBudget
 	// reached is set once any endpoint has responded.
 	reached atomic.Bool
+	// hidesMembers is set once a node has refused to report the membership without a credential.
+	hidesMembers atomic.Bool
 
 	firstDiscovery sync.Once
 	// discoveryDue wakes the discovery loop.

@@ -130,8 +130,13 @@ func (c *core) check(ctx context.Context, e *endpoint, r *request) (*response, e
 
 // refreshMembers fetches the membership from a healthy node, or else from a stale one. It returns false if
 // discovery should be repeated soon, because the request failed, the node is stale or the cluster has no leader.
-// If the token is not allowed to read the membership, that alone is no reason to repeat the request.
+// If the token is not allowed to read the membership, that alone is no reason to repeat the request. Once
+// a request without a credential has been refused, no request is sent until the client has a credential.
 func (c *core) refreshMembers(ctx context.Context) bool {
+	credential := c.credential()
+	if credential == "" && c.hidesMembers.Load() {
+		return false
+	}
 	// Passing nearAttempts turns off the preference for near nodes. A distant node will do, because this
 	// request usually runs in the background.
 	e, healthy := c.nodes.pick(toNear, nearAttempts)
@@ -143,10 +148,13 @@ func (c *core) refreshMembers(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	r := &request{method: http.MethodGet, path: "/v1/cluster", credential: c.credential()}
+	r := &request{method: http.MethodGet, path: "/v1/cluster", credential: credential}
 	res, err := c.exchange(ctx, e, r, header)
 	if err != nil {
 		return false
+	}
+	if credential == "" && res.status == http.StatusUnauthorized {
+		c.hidesMembers.Store(true)
 	}
 	stale := isStale(res.header)
 	if res.status != http.StatusOK {

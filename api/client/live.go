@@ -124,7 +124,10 @@ func (l *liveFeed) opened(head *response, _ string) error {
 func (l *liveFeed) deliver(f *frame) error {
 	if f.event == "error" {
 		err := responseError(&response{status: http.StatusBadRequest, header: l.header, body: f.data})
-		if err.Code == ErrForbidden {
+		switch err.Code {
+		case ErrUnauthorized:
+			err.Status = http.StatusUnauthorized
+		case ErrForbidden:
 			err.Status = http.StatusForbidden
 		}
 		return err

@@ -25,6 +25,9 @@ import (
 // as one of these, such as time.Time or a UUID; or a struct that implements
 // driver.Valuer, such as sql.NullString. A float is bound as a REAL even if it is a whole
 // number.
+//
+// In a CALL, a value can also be a slice, which is bound as JSON text, for json_each. It cannot
+// contain bytes, NaN or invalid UTF-8. A nil slice is NULL, for which json_each has no rows.
 type Statement struct {
 	SQL    string
 	Params []any
@@ -96,6 +99,9 @@ func (p param) MarshalJSON() ([]byte, error) {
 			}
 			return param{plain}.MarshalJSON()
 		}
+	}
+	if isArray(v) {
+		return encodeArray(v)
 	}
 	if v.CanFloat() && math.IsInf(v.Float(), 0) {
 		return fmt.Appendf(nil, "%ge999", math.Copysign(9, v.Float())), nil

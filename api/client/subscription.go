@@ -45,6 +45,8 @@ type subscription struct {
 
 	// connected is set once a node has accepted the request.
 	connected bool
+	// hadToken is set if the last accepted request had a credential. Only then does the subscription wait for a token.
+	hadToken bool
 	// replaced is set if the last attempt has ended with the replacement of its token.
 	replaced bool
 	// stale is set if the node was stale when it accepted this connection.
@@ -118,7 +120,7 @@ func (s *subscription) follow(ctx context.Context, e *endpoint) (err error) {
 func (s *subscription) opened(e *endpoint, res *http.Response) error {
 	cluster := res.Header.Get("Kiss-Cluster")
 	head, err := checkStreamed(res)
-	if errors.Is(err, ErrUnauthorized) && s.connected && s.core.cfg.Token != nil && s.credential == "" {
+	if errors.Is(err, ErrUnauthorized) && s.hadToken && s.core.cfg.Token != nil && s.credential == "" {
 		return errNoToken
 	}
 	s.session.observe(cluster, 0) // Another cluster may have refused the request for an offset that it lacks.
@@ -129,7 +131,7 @@ func (s *subscription) opened(e *endpoint, res *http.Response) error {
 		s.core.nodes.markUp(e, head.node, cluster)
 	}
 	s.connected, s.stale, s.unsupportedSince = true, isStale(head.header), time.Time{}
-	s.refusals = 0
+	s.refusals, s.hadToken = 0, s.credential != ""
 	return s.feed.opened(head, s.credential)
 }
 

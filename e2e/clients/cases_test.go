@@ -80,6 +80,8 @@ type step struct {
 	Args      map[string]any
 	Want      any
 	Error     string
+	Message   string
+	Status    int
 	Operation *int
 	Save      string
 	Length    *int
@@ -255,7 +257,10 @@ func (s *suite) resolve(value any) any {
 func (s *suite) arguments(step *step) (args map[string]any, err error) {
 	args = s.resolve(step.Args).(map[string]any)
 	if step.Call == "open" {
-		args["endpoints"], args["key"] = s.nodes.endpoints(s.t, args["endpoints"]), casesKey
+		args["endpoints"] = s.nodes.endpoints(s.t, args["endpoints"])
+		if args["key"] != "" {
+			args["key"] = casesKey
+		}
 	}
 	if token, ok := args["token"]; ok {
 		s.tokens++
@@ -285,6 +290,7 @@ func (s *suite) call(step *step) error {
 	var got struct {
 		Result         any
 		Error, Message string
+		Status         int
 		Operation      *int
 	}
 	defer time.AfterFunc(hangTime, s.kill).Stop()
@@ -300,6 +306,8 @@ func (s *suite) call(step *step) error {
 		return fmt.Errorf("the driver: %w", err)
 	case got.Error != step.Error && (got.Error == "" || step.Error != "any"):
 		return fmt.Errorf("error %q, want %q: %s", got.Error, step.Error, got.Message)
+	case !strings.Contains(got.Message, step.Message) || step.Status != 0 && got.Status != step.Status:
+		return fmt.Errorf("the error is %d %q, want %d %q", got.Status, got.Message, step.Status, step.Message)
 	case step.Operation != nil && (got.Operation == nil || *got.Operation != *step.Operation):
 		return fmt.Errorf("the error names operation %v, want %d", got.Operation, *step.Operation)
 	}

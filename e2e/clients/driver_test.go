@@ -105,7 +105,7 @@ func failure(err error) map[string]any {
 	reply["unknown"] = errors.Is(err, client.ErrUnknownOutcome)
 	var refused *client.Error
 	if errors.As(err, &refused) {
-		reply["error"] = refused.Code
+		reply["error"], reply["status"] = refused.Code, refused.Status
 		if refused.Operation >= 0 {
 			reply["operation"] = refused.Operation
 		}

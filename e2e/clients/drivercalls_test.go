@@ -310,6 +310,19 @@ func (c *goDriver) sql(name string, a *args) (any, error) {
 			return nil, err
 		}
 		return rows.Rows, nil
+	case "query_rows":
+		rows := []any{}
+		for row, err := range c.client.QueryRows(c.ctx, a.SQL, a.params()...) {
+			var object map[string]any
+			if err == nil {
+				err = row.Decode(&object)
+			}
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, object)
+		}
+		return rows, nil
 	case "exec":
 		return c.client.Exec(c.ctx, a.SQL, a.params()...)
 	case "script":

@@ -48,7 +48,7 @@ func TestJavaScriptPool(t *testing.T) {
 	const seed = "1"
 	args := []string{casesKey, seed}
 	// The test counts connections and results, so it avoids the gateways, which occasionally break a live query.
-	for _, member := range startGateways(t, 3).cluster.Members() {
+	for _, member := range startGateways(t, 3, withVisitors(20)).cluster.Members() {
 		args = append(args, member.URL)
 	}
 	runJavaScript(t, "pool.test.js", args...)

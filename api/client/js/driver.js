@@ -77,7 +77,7 @@ const calls = {
   open({ endpoints, key, token = key, token_file, ...options }) {
     follow();
     credential = token;
-    db = new KissVDB(endpoints, { ...options, key: () => (token_file ? readFileSync(token_file, 'utf8') : credential) });
+    db = new KissVDB(endpoints, { ...options, key: () => (token_file ? readFileSync(token_file, 'utf8') : credential || undefined) });
   },
   together: ({ calls }) => Promise.all(calls.map(reply)),
   async sequence({ calls }) {
@@ -175,6 +175,11 @@ const calls = {
   },
 
   query: ({ sql, params }) => db.query(sql, params),
+  async query_rows({ sql, params }) {
+    const rows = [];
+    for await (const row of db.rows(sql, params)) rows.push(row);
+    return rows;
+  },
   exec: ({ sql, params }) => db.exec(sql, params),
   exec_all: ({ statements }) => db.execAll(statements),
   script: ({ sql }) => db.script(sql),
@@ -201,7 +206,8 @@ async function reply({ call, args }) {
     return { result: await calls[call](native(args)) ?? null };
   } catch (error) {
     if (!error.code) console.error(error);
-    return { error: typeof error.code === 'string' ? error.code : error.name, message: error.message, operation: error.operation };
+    const { code, name, message, operation, status } = error;
+    return { error: typeof code === 'string' ? code : name, message, operation, status };
   }
 }
 

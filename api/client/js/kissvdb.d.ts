@@ -968,10 +968,11 @@ export type Target = {
 };
 export type Options = {
     /**
-     * the API key or a token; a function is called at the start
-     * of each call, which keeps that token until it is refused, and then continues only with a token of the same user
+     * the API key or a
+     * token; a function is called at the start of each call, which keeps that token until it is refused, and then
+     * continues only with a token of the same user; if the function returns nothing, the call has no credential
      */
-    key?: string | (() => string | Promise<string>) | undefined;
+    key?: string | (() => string | null | undefined | Promise<string | null | undefined>) | undefined;
     /**
      * receives a token that a node has refused with 401, or with 403 for
      * an SQL CALL; it is awaited before `key` is called again, so that it can drop the token from a cache
@@ -1089,7 +1090,7 @@ export type Call = {
      */
     round?: number | undefined;
     /**
-     * the token of a call that has waited before it is sent
+     * the token of a call, if it was taken before the call is sent
      */
     credential?: Credential | undefined;
     /**
@@ -1385,7 +1386,8 @@ export type Step = {
     answer?: Pick<Headers, "get"> | undefined;
 };
 /**
- * for `?` or `:name`; a Uint8Array is a blob; see also `real`
+ * for `?` or `:name`; a Uint8Array is a blob; in a CALL, an array is
+ *   bound as JSON text; see also `real`
  */
 export type Params = any[] | Record<string, any>;
 /**

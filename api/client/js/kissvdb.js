@@ -397,8 +397,8 @@ function checkOptions(options, names = []) {
   return checkValues(options);
 }
 
-/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter or a
- *  condition.
+/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter, a
+ *  condition or an array among SQL parameters.
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
@@ -406,7 +406,8 @@ function checkValues(members) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }
-  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
+  const { by, min, max, add, params } = /** @type {any} */ (members) ?? {};
+  for (const [name, value] of Object.entries(params ?? {})) checkArray(name, value);
   for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
     if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
     throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
@@ -414,6 +415,21 @@ function checkValues(members) {
   // A search may have nested options.
   if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
   return members;
+}
+
+/** Throws if an SQL parameter is an array with a value that JSON would drop or alter.
+ *  @type {(name: string, param: unknown) => void} */
+function checkArray(name, param) {
+  if (!Array.isArray(param) && (!ArrayBuffer.isView(param) || param instanceof Uint8Array)) return;
+  const what = `a value in the parameter ${name}`;
+  JSON.stringify(param, /** @this {any} */ function (key, value) {
+    const own = this[key];
+    if (own instanceof Uint8Array || own instanceof DataView) {
+      throw invalid(`${what} is a blob, which JSON cannot express: pass it in hexadecimal, for unhex()`);
+    }
+    if (own === undefined && !Array.isArray(this)) return undefined; // SQLite reads an absent member as NULL.
+    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : expressible(what, own, value);
+  });
 }
 
 /** Throws unless an option is a function or is absent.
@@ -434,8 +450,12 @@ function checkDuration(name, ms, least) {
  * @param {string} name
  * @param {any} value
  */
-function lossless(name, value) {
-  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+function lossless(name, value) { return expressible(name, this[name], value); }
+
+/** Implements `lossless`. `own` is the value before its toJSON method was applied.
+ *  @type {(name: string, own: any, value: any) => any} */
+function expressible(name, own, value) {
+  const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
   const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
   if (type === 'BigInt' || own instanceof Literal) return null;
   if (type === 'Object') {
@@ -1695,8 +1715,9 @@ const REPLAYED = new WeakSet();
 
 /**
  * @typedef {object} Options
- * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called at the start
- *   of each call, which keeps that token until it is refused, and then continues only with a token of the same user
+ * @property {string | (() => string | null | undefined | Promise<string | null | undefined>)} [key] the API key or a
+ *   token; a function is called at the start of each call, which keeps that token until it is refused, and then
+ *   continues only with a token of the same user; if the function returns nothing, the call has no credential
  * @property {(token: string) => unknown} [on_refused] receives a token that a node has refused with 401, or with 403 for
  *   an SQL CALL; it is awaited before `key` is called again, so that it can drop the token from a cache
  * @property {(connected: boolean) => unknown} [on_connection] is called with false when every node is silent or stale,
@@ -1739,7 +1760,7 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [tentative] disables retries after `overloaded`, because the caller has a fallback
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
- * @property {Credential} [credential] the token of a call that has waited before it is sent
+ * @property {Credential} [credential] the token of a call, if it was taken before the call is sent
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -1961,11 +1982,18 @@ class Caller {
     this.nodes.refresh(async () => this.options.membership ?? this.#fetchRoster());
   }
 
-  #fetchRoster() {
+  /** Asks a node for the members. Once it has been refused without a credential, it sends nothing until there is one. */
+  async #fetchRoster() {
+    const caller = this.with({ retry_ms: 0, signal: undefined }), credential = caller.credentialOf({});
+    const anonymous = !await credential.token();
+    if (anonymous && this.nodes.hidesMembers) throw new Error('the membership needs a credential');
     const read = async (/** @type {Answer} */ response) => (
       { ...JSON.parse(await response.text()), stale: isStale(response.headers) }
     );
-    return this.with({ retry_ms: 0, signal: undefined }).send('GET', '/v1/cluster', {}, fetchWhole, read, 'discovery');
+    return caller.send('GET', '/v1/cluster', { credential }, fetchWhole, read, 'discovery').catch(error => {
+      if (anonymous && error?.status === 401) this.nodes.hidesMembers = true;
+      throw error;
+    });
   }
 
   /**
@@ -3081,6 +3109,9 @@ function beforeExit(generator, stop) {
  *  buffers, so the client then opens another connection, which begins with the current result. */
 const MAX_LIVE_LAG = 1000;
 
+/** The statuses of the `error` events that refuse the sender. All other such events have the status 400. */
+const REFUSAL_STATUSES = new Map([['unauthorized', 401], ['forbidden', 403]]);
+
 /** The Feed of a live query. */
 class LiveCursor {
   #caller;
@@ -3123,7 +3154,7 @@ class LiveCursor {
 
   /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
   advance({ event }, data) {
-    if (event === 'error') throw new KissVDBError(data, { status: data.error === 'forbidden' ? 403 : 400 });
+    if (event === 'error') throw new KissVDBError(data, { status: REFUSAL_STATUSES.get(data.error) ?? 400 });
     if (!this.cluster) throw new Error('the node has not joined a cluster yet');
     if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
     this.#lag = Math.max(0, this.#lag - this.#lap());
@@ -3750,7 +3781,8 @@ const ROLLBACK_RETRY = 5_000;
 /** Requests SQL results in a lossless form: a JSON number would round integers beyond 2^53. */
 const EXACT = { rows: 'arrays', big_integers: 'strings' };
 
-/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
+/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; in a CALL, an array is
+ *    bound as JSON text; see also `real` */
 /** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
 /** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
 
@@ -3827,12 +3859,12 @@ class SQL {
   }
 
   /** @type {(sql: string, params: Params) => Promise<any[]>} */
-  async query(sql, params) { return decodeRows(await this.read({ sql, params })).rows; }
+  async query(sql, params) { return decodeRows(await this.read(checkValues({ sql, params }))).rows; }
 
   /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params) {
     /** @type {ReturnType<typeof rowDecoder> | undefined} */ let decode;
-    for await (const row of this.db.lines('POST', '/v1/sql/query', this.#callOf({ sql, params }))) {
+    for await (const row of this.db.lines('POST', '/v1/sql/query', this.#callOf(checkValues({ sql, params })))) {
       if (row.error) throw new KissVDBError(row);
       if (decode) yield decode(row);
       else decode = rowDecoder(row.columns);
@@ -3842,7 +3874,7 @@ class SQL {
   /** @type {(sql: string, params: Params, options: Expectation) => Promise<Result>} */
   async exec(sql, params, options) {
     const expect_rows = checkOptions(options, ['expect_rows'])?.expect_rows;
-    return decodeRows(await this.write({ sql, params, expect_rows }));
+    return decodeRows(await this.write(checkValues({ sql, params, expect_rows })));
   }
 
   /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */
@@ -4409,6 +4441,8 @@ class Nodes {
   skew = 0;
   /** Whether any endpoint has ever responded. */
   reached = false;
+  /** Whether a node has refused to report the membership without a credential. */
+  hidesMembers = false;
   budget = new RetryBudget();
 
   /**

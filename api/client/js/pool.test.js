@@ -20,6 +20,8 @@ const SIZED = "SELECT printf('%.*c', n, 'x') text FROM cells WHERE id = ?";
 
 /** The requests of live queries: all that were sent, and those that still occupy a connection. */
 const sent = [], open = new Set();
+/** The requests for the members. */
+const asked = [];
 /** The URLs that refuse connections. */
 const down = new Set();
 /** Returns a response that replaces the node's response to a live query, if any. */
@@ -35,7 +37,11 @@ globalThis.fetch = async (url, init) => {
   const { origin, pathname } = new URL(url);
   await eventually(() => openTo(origin).length < 6 || init.signal.aborted);
   if (down.has(origin)) throw new TypeError('Failed to fetch');
-  if (pathname !== '/v1/sql/live') return fetch(url, init);
+  if (pathname !== '/v1/sql/live') {
+    const answered = fetch(url, init);
+    if (pathname === '/v1/cluster') asked.push({ token: init.headers.get('Authorization'), answered });
+    return answered;
+  }
   const { sql, statements = [{ sql }] } = JSON.parse(init.body), controller = new AbortController();
   const request = { url, statements, token: init.headers.get('Authorization'), cut: () => controller.abort() };
   const release = () => open.delete(request);
@@ -144,6 +150,46 @@ const tests = {
     await started(cells);
     deepEqual(cells.map(loop => loop.error?.sqlite_code), [...Array(5), ...times(7, () => 'SQLITE_TOOBIG')]);
     await expectUpdates(db, cells.slice(0, 5));
+  },
+
+  async 'a refused query of a visitor ends alone, at the start or later'() {
+    await admin.script(`CREATE TABLE kissvdb_statements (set_name, name, sql); INSERT INTO kissvdb_statements VALUES
+      ('public', 'cell', 'SELECT n FROM cells WHERE id = :id'), ('public', 'withdrawn', 'SELECT 1')`);
+    const db = new KissVDB(urls[0], { offset: admin.offset });
+    const [unknown, plain, withdrawn] = ['CALL unknown', 'SELECT 1', 'CALL withdrawn'].map(sql => watch(db.live(sql)));
+    const cells = times(37, id => watch(db.live('CALL cell', { id })));
+    await started([...cells, withdrawn]);
+    await expectOwnError(unknown, db.with({ combine: false }).live('CALL unknown'));
+    await expectOwnError(plain, db.with({ combine: false }).live('SELECT 1'));
+    await expectUpdates(admin, cells);
+    equal(withdrawn.error, undefined);
+    await admin.exec("DELETE FROM kissvdb_statements WHERE name = 'withdrawn'");
+    await eventually(() => withdrawn.error);
+    for (const { error } of [unknown, plain, withdrawn]) deepEqual([error.code, error.status], ['unauthorized', 401]);
+    await expectUpdates(admin, cells);
+    deepEqual(sent.filter(request => request.token !== null), []);
+    await admin.exec('DROP TABLE kissvdb_statements');
+  },
+
+  async 'a visitor asks for the members once, and again after signing in'() {
+    const { now } = Date;
+    let key, skipped = 0;
+    Date.now = () => now() + skipped;
+    asked.length = 0;
+    const db = new KissVDB(urls[0], { key: () => key, parse: text => text });
+    const later = () => {
+      skipped += 60_000;
+      return db.call('GET', '/v1/health');
+    };
+    await later();
+    await eventually(() => asked.length);
+    await asked[0].answered;
+    await db.call('GET', '/v1/health'); // The client reads the refusal meanwhile.
+    for (let i = 0; i < 5; i++) await later();
+    key = apiKey;
+    await eventually(async () => await later() && asked.length > 1);
+    Date.now = now;
+    deepEqual(asked.slice(0, 2).map(request => request.token), [null, `Bearer ${apiKey}`]);
   },
 
   async 'a view makes the queries move together'() {

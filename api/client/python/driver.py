@@ -222,8 +222,11 @@ class Driver:
             wait(self.db.close())
         client = kissvdb.AsyncClient if loop else kissvdb.Client
         self.token = token or key
-        credential = Path(token_file).read_text if token_file else lambda: self.token
+        credential = Path(token_file).read_text if token_file else lambda: self.token or None
         self.db = client(endpoints, credential, timeout=retry_ms / 1000, **options)
+
+    def do_query_rows(self, sql, params=()):
+        return list(each(self.db.query_rows(sql, params)))
 
     def do_token(self, token):
         self.token = token
@@ -357,7 +360,8 @@ class Driver:
         try:
             return {"result": plain(self.call(call["call"], call["args"]))}
         except kissvdb.Error as error:
-            return {"error": error.code, "message": str(error), "operation": error.operation}
+            details = {"operation": error.operation, "status": error.status}
+            return {"error": error.code, "message": str(error), **details}
         except (TypeError, ValueError, CancelledError) as error:
             return {"error": type(error).__name__, "message": str(error)}
 

@@ -51,8 +51,9 @@ const REPLAYED = new WeakSet();
 
 /**
  * @typedef {object} Options
- * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called at the start
- *   of each call, which keeps that token until it is refused, and then continues only with a token of the same user
+ * @property {string | (() => string | null | undefined | Promise<string | null | undefined>)} [key] the API key or a
+ *   token; a function is called at the start of each call, which keeps that token until it is refused, and then
+ *   continues only with a token of the same user; if the function returns nothing, the call has no credential
  * @property {(token: string) => unknown} [on_refused] receives a token that a node has refused with 401, or with 403 for
  *   an SQL CALL; it is awaited before `key` is called again, so that it can drop the token from a cache
  * @property {(connected: boolean) => unknown} [on_connection] is called with false when every node is silent or stale,
@@ -95,7 +96,7 @@ const REPLAYED = new WeakSet();
  * @property {boolean} [tentative] disables retries after `overloaded`, because the caller has a fallback
  * @property {boolean} [once] disables retries after an attempt that may have taken effect
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
- * @property {Credential} [credential] the token of a call that has waited before it is sent
+ * @property {Credential} [credential] the token of a call, if it was taken before the call is sent
  * @property {Step} [step] the state of a request that belongs to an SQL transaction
  * @property {string | {op: string} & Record<string, string>} [shares] allows the call to be combined with other calls;
  *   it is the key of a read, or the transaction operation of a write without its value
@@ -317,11 +318,18 @@ export class Caller {
     this.nodes.refresh(async () => this.options.membership ?? this.#fetchRoster());
   }
 
-  #fetchRoster() {
+  /** Asks a node for the members. Once it has been refused without a credential, it sends nothing until there is one. */
+  async #fetchRoster() {
+    const caller = this.with({ retry_ms: 0, signal: undefined }), credential = caller.credentialOf({});
+    const anonymous = !await credential.token();
+    if (anonymous && this.nodes.hidesMembers) throw new Error('the membership needs a credential');
     const read = async (/** @type {Answer} */ response) => (
       { ...JSON.parse(await response.text()), stale: isStale(response.headers) }
     );
-    return this.with({ retry_ms: 0, signal: undefined }).send('GET', '/v1/cluster', {}, fetchWhole, read, 'discovery');
+    return caller.send('GET', '/v1/cluster', { credential }, fetchWhole, read, 'discovery').catch(error => {
+      if (anonymous && error?.status === 401) this.nodes.hidesMembers = true;
+      throw error;
+    });
   }
 
   /**

@@ -53,8 +53,8 @@ export function checkOptions(options, names = []) {
   return checkValues(options);
 }
 
-/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter or a
- *  condition.
+/** Validates the fields of a request and returns them. It throws if JSON encoding would silently alter a filter, a
+ *  condition or an array among SQL parameters.
  *  @type {<T>(members: T) => T} */
 export function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
@@ -62,7 +62,8 @@ export function checkValues(members) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }
-  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
+  const { by, min, max, add, params } = /** @type {any} */ (members) ?? {};
+  for (const [name, value] of Object.entries(params ?? {})) checkArray(name, value);
   for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
     if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
     throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
@@ -70,6 +71,21 @@ export function checkValues(members) {
   // A search may have nested options.
   if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options);
   return members;
+}
+
+/** Throws if an SQL parameter is an array with a value that JSON would drop or alter.
+ *  @type {(name: string, param: unknown) => void} */
+function checkArray(name, param) {
+  if (!Array.isArray(param) && (!ArrayBuffer.isView(param) || param instanceof Uint8Array)) return;
+  const what = `a value in the parameter ${name}`;
+  JSON.stringify(param, /** @this {any} */ function (key, value) {
+    const own = this[key];
+    if (own instanceof Uint8Array || own instanceof DataView) {
+      throw invalid(`${what} is a blob, which JSON cannot express: pass it in hexadecimal, for unhex()`);
+    }
+    if (own === undefined && !Array.isArray(this)) return undefined; // SQLite reads an absent member as NULL.
+    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : expressible(what, own, value);
+  });
 }
 
 /** Throws unless an option is a function or is absent.
@@ -90,8 +106,12 @@ export function checkDuration(name, ms, least) {
  * @param {string} name
  * @param {any} value
  */
-function lossless(name, value) {
-  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+function lossless(name, value) { return expressible(name, this[name], value); }
+
+/** Implements `lossless`. `own` is the value before its toJSON method was applied.
+ *  @type {(name: string, own: any, value: any) => any} */
+function expressible(name, own, value) {
+  const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
   const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
   if (type === 'BigInt' || own instanceof Literal) return null;
   if (type === 'Object') {

@@ -12,6 +12,9 @@ import { REOPEN } from './subscription.js';
  *  buffers, so the client then opens another connection, which begins with the current result. */
 const MAX_LIVE_LAG = 1000;
 
+/** The statuses of the `error` events that refuse the sender. All other such events have the status 400. */
+const REFUSAL_STATUSES = new Map([['unauthorized', 401], ['forbidden', 403]]);
+
 /** The Feed of a live query. */
 export class LiveCursor {
   #caller;
@@ -54,7 +57,7 @@ export class LiveCursor {
 
   /** @type {(frame: Record<string, string>, data: any) => LiveResults<any> | undefined} */
   advance({ event }, data) {
-    if (event === 'error') throw new KissVDBError(data, { status: data.error === 'forbidden' ? 403 : 400 });
+    if (event === 'error') throw new KissVDBError(data, { status: REFUSAL_STATUSES.get(data.error) ?? 400 });
     if (!this.cluster) throw new Error('the node has not joined a cluster yet');
     if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
     this.#lag = Math.max(0, this.#lag - this.#lap());

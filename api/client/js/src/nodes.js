@@ -72,6 +72,8 @@ export class Nodes {
   skew = 0;
   /** Whether any endpoint has ever responded. */
   reached = false;
+  /** Whether a node has refused to report the membership without a credential. */
+  hidesMembers = false;
   budget = new RetryBudget();
 
   /**

@@ -1,6 +1,6 @@
 // SQL statements and transactions.
 
-import { OPTIONS, checkOptions, refuseOptions } from './check.js';
+import { OPTIONS, checkOptions, checkValues, refuseOptions } from './check.js';
 import { KissVDBError } from './error.js';
 import { DRAFTS_MARK, Journal } from './journal.js';
 import { Literal, stringify } from './json.js';
@@ -15,7 +15,8 @@ export const ROLLBACK_RETRY = 5_000;
 /** Requests SQL results in a lossless form: a JSON number would round integers beyond 2^53. */
 export const EXACT = { rows: 'arrays', big_integers: 'strings' };
 
-/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
+/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; in a CALL, an array is
+ *    bound as JSON text; see also `real` */
 /** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
 /** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
 
@@ -92,12 +93,12 @@ export class SQL {
   }
 
   /** @type {(sql: string, params: Params) => Promise<any[]>} */
-  async query(sql, params) { return decodeRows(await this.read({ sql, params })).rows; }
+  async query(sql, params) { return decodeRows(await this.read(checkValues({ sql, params }))).rows; }
 
   /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params) {
     /** @type {ReturnType<typeof rowDecoder> | undefined} */ let decode;
-    for await (const row of this.db.lines('POST', '/v1/sql/query', this.#callOf({ sql, params }))) {
+    for await (const row of this.db.lines('POST', '/v1/sql/query', this.#callOf(checkValues({ sql, params })))) {
       if (row.error) throw new KissVDBError(row);
       if (decode) yield decode(row);
       else decode = rowDecoder(row.columns);
@@ -107,7 +108,7 @@ export class SQL {
   /** @type {(sql: string, params: Params, options: Expectation) => Promise<Result>} */
   async exec(sql, params, options) {
     const expect_rows = checkOptions(options, ['expect_rows'])?.expect_rows;
-    return decodeRows(await this.write({ sql, params, expect_rows }));
+    return decodeRows(await this.write(checkValues({ sql, params, expect_rows })));
   }
 
   /** @type {(statements: readonly Statement[]) => Promise<Result[]>} */

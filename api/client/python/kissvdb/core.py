@@ -122,6 +122,7 @@ class Core(ForkSafe):
         self._max_idle = IDLE_CONNECTIONS
         self._discovery_at = 0.0  # when the next round is due
         self._discovery_backoff = DISCOVERY_MIN_BACKOFF
+        self._hides_members = False  # whether a node has refused the membership for lack of a key
 
     def _reset(self) -> None:
         super()._reset()
@@ -376,15 +377,23 @@ class Core(ForkSafe):
             await self.probe(e)
 
     async def _refresh_members(self, api_key: APIKey, timeout: float = DISCOVERY_TIMEOUT) -> bool:
-        """Fetch the membership from a healthy or stale node, and report whether all is well."""
+        """Fetch the membership from a healthy or stale node, and report whether all is well.
+
+        Once a request without a credential has been refused, none is sent until there is one.
+        """
+        credential = try_current(api_key)
+        if not credential and self._hides_members:
+            return False
         e, healthy = self.nodes.pick(Destination.NEAR)
         if not healthy and not e.responds_stale():
             return False
         headers = DROP_CONNECTION if e.responds_stale() else {}
-        request = Request("GET", "/v1/cluster", credential=try_current(api_key))
+        request = Request("GET", "/v1/cluster", credential=credential)
         watchdog = Watchdog(self, None, time.monotonic() + timeout)
         try:
             response = await self.exchange(e, request, headers, watchdog)
+            if not credential and response.status == 401:
+                self._hides_members = True
             stale = is_stale(response.headers)
             if response.status != 200:
                 # If the token may not read the membership, retrying sooner would not help.

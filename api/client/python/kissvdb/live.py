@@ -73,7 +73,7 @@ class LiveCursor(Feed[T]):
 
     def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[T]:
         if kind == "error":
-            status = 403 if data.get("error") == "forbidden" else 400
+            status = {"unauthorized": 401, "forbidden": 403}.get(data.get("error", ""), 400)
             raise response_error(status, self._headers, encode(data))
         if kind != "result":
             return None  # Ignore an unknown event from a newer server.

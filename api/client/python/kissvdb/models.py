@@ -42,7 +42,8 @@ Params = Union[Iterable[Any], Mapping[str, Any]]
 """The parameters of an SQL statement: a sequence for ?, a mapping for :name.
 
 Values are None, bool, int, float, str and bytes. A date, time or datetime is sent as the text
-that SQLite's date functions read, a Decimal or UUID as its text.
+that SQLite's date functions read, a Decimal or UUID as its text. In a CALL, a list or tuple is
+bound as JSON text, for json_each. It cannot contain bytes.
 """
 
 Query = Union[str, Tuple[str, Params], Sequence[Params]]
@@ -404,6 +405,8 @@ def statement(sql: str, params: Params, expect_rows: Optional[Integer] = None) -
 def param(value: Any) -> Any:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"blob": b64encode(value).decode()}
+    if isinstance(value, (list, tuple)):
+        return _in_array(value)
     if isinstance(value, datetime):
         if value != value:  # pandas.NaT marks a missing time.
             return None
@@ -413,6 +416,18 @@ def param(value: Any) -> Any:
     if isinstance(value, Decimal):
         return _decimal(value)
     return str(value) if isinstance(value, UUID) else value
+
+
+def _in_array(value: Any) -> Any:
+    """Convert an array parameter, or a value in it, as `param` converts a single value."""
+    if isinstance(value, (list, tuple)):
+        return [_in_array(element) for element in value]
+    if isinstance(value, dict) and not isinstance(value, _StoreTime):
+        return {name: _in_array(member) for name, member in value.items()}
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        problem = "an array in params has bytes, which JSON cannot express"
+        raise TypeError(f"{problem}: pass them in hexadecimal, for unhex()")
+    return param(value)
 
 
 def read_blob(data: Dict[str, Any]) -> Any:
