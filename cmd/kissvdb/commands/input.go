@@ -89,9 +89,13 @@ func (s *Session) decode(name, argument, shape string, into any) error {
 	if err != nil {
 		return err
 	}
-	if _, err := jsontext.NewDecoder(bytes.NewReader(text)).ReadValue(); errors.Is(err, jsontext.ErrDuplicateName) {
+	switch _, err := jsontext.NewDecoder(bytes.NewReader(text)).ReadValue(); {
+	case errors.Is(err, jsontext.ErrDuplicateName):
 		// encoding/json would keep only the last duplicate, and so silently drop a condition of a filter.
 		return &ArgumentError{name, "has a name twice in one object"}
+	case err != nil:
+		// The syntax is right, so a string is wrong. encoding/json would silently replace some of its characters.
+		return &ArgumentError{name, "has a string with invalid UTF-8, or with half of a surrogate pair"}
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()

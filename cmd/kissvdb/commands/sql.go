@@ -141,8 +141,12 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	}
 	err = s.querySQL(ctx, text, params)
 	// The statement may have been refused because it is not read-only, so retry it as a write.
-	if errors.Is(err, client.ErrInvalidArgument) {
-		return s.execSQL(ctx, text, params, false)
+	if !errors.Is(err, client.ErrInvalidArgument) {
+		return err
+	}
+	// A visitor cannot write at all, so that refusal says nothing about the statement.
+	if writeErr := s.execSQL(ctx, text, params, false); !errors.Is(writeErr, client.ErrUnauthorized) {
+		return writeErr
 	}
 	return err
 }
