@@ -52,17 +52,16 @@ const unsaved = h('nav', { class: 'unsaved', 'aria-label': t('Not saved') });
 const keyed = 'keyed' in document.documentElement.dataset;
 let closing = new AbortController();
 let prompting = false;
-/** The URL of the open view, and a callback that describes what would be lost by leaving it.
- *  @type {{hash: string, loss?: () => string | undefined}} */ let current = { hash: '' };
+/** The open view. `showURL` puts its URL into the address bar, and `loss` describes what would be lost by leaving it.
+ *  @type {{showURL: () => void, loss?: () => string | undefined} | undefined} */ let current;
 
 /** Opens the view that the URL names, unless the user chooses to stay. */
 async function navigate() {
-  const { hash, loss } = current;
-  const text = loss?.();
+  const text = current?.loss?.();
   if (!text) return open();
   const leave = await ask({ title: t('Leave this view?'), body: [h('p', {}, text)], action: t('Leave'), danger: true });
   if (leave) return open();
-  history.replaceState(null, '', hash);
+  current?.showURL();
 }
 
 /** Opens the view that the URL names. */
@@ -77,7 +76,14 @@ async function open() {
   closing.abort();
   closing = new AbortController();
   const { signal } = closing;
-  const url = () => `#/${view.id}?${params}`.replace(/\?$/, '');
+  // The address changes before the event hashchange aborts the signal. From that moment on, the view must not touch it.
+  let { hash } = location;
+  const isAddressed = () => location.hash === hash;
+  const showURL = () => {
+    const url = `#/${view.id}?${params}`.replace(/\?$/, '');
+    if (url !== location.hash) history.replaceState(null, '', url);
+    hash = location.hash;
+  };
   for (const link of links) {
     link.removeAttribute('aria-current');
     if (link.hash !== `#/${view.id}`) continue;
@@ -86,21 +92,24 @@ async function open() {
   }
   document.title = `${view.title} · KissVDB`;
   session.clear();
-  current = { hash: url() };
+  /** @type {NonNullable<typeof current>} */ const opened = { showURL };
+  current = opened;
   show(main, h('header', {}, h('h1', {}, view.title), tools), root);
   const set = (/** @type {Record<string, string | null>} */ values) => {
     for (const [name, value] of Object.entries(values)) {
       if (value) params.set(name, value);
       else params.delete(name);
     }
-    if (!signal.aborted) history.replaceState(null, '', current.hash = url());
+    if (!signal.aborted && isAddressed()) showURL();
   };
   const go = (/** @type {Record<string, string>} */ values) => {
+    if (!isAddressed()) return;
     history.pushState(null, '', `#/${view.id}?${new URLSearchParams(values)}`);
     open();
   };
+  const reopen = () => { if (isAddressed()) open(); };
   try {
-    await view.open({ root, tools, params, signal, set, go, reopen: open, guard: loss => { current.loss = loss; } });
+    await view.open({ root, tools, params, signal, set, go, reopen, guard: loss => { opened.loss = loss; } });
   } catch (/** @type {any} */ error) {
     if (signal.aborted) return;
     if (error.code === 'unauthorized') unlock();
@@ -268,7 +277,7 @@ for (const type of ['click', 'input']) {
   addEventListener(type, ({ target }) => { if (!request.contains(/** @type {Node} */ (target))) session.release(); },
     { capture: true });
 }
-addEventListener('beforeunload', event => { if (drafts.all.size || current.loss?.()) event.preventDefault(); });
+addEventListener('beforeunload', event => { if (drafts.all.size || current?.loss?.()) event.preventDefault(); });
 addEventListener('keydown', event => {
   const typing = /** @type {HTMLElement} */ (event.target).closest('input, textarea, select, dialog');
   if (typing || event.ctrlKey || event.metaKey || event.altKey) return;

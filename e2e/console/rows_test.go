@@ -24,6 +24,8 @@ func TestConsoleRows(t *testing.T) {
 	p.browseRows()
 	p.filterRows()
 	p.filterMixedTypes()
+	p.filterTimes()
+	p.leaveLoadingTable()
 	p.readOnlyRows()
 	p.movedRows()
 	p.exactValues()
@@ -143,6 +145,60 @@ func (p console) filterMixedTypes() {
 		{"id", "<", "2", "1"},
 	})
 	p.Expect(pagePlan, "SEARCH t USING INTEGER PRIMARY KEY (rowid<?)")
+}
+
+// filterTimes filters a column that has the same two times in each form: the rows 11 to 19 are of 2021, and the rows 21
+// to 29 of 2031. Row 1 is of 1971, and row 2 of 1960.
+func (p console) filterTimes() {
+	p.T().Helper()
+	p.exec(`CREATE TABLE times(id INTEGER PRIMARY KEY, at DATETIME); CREATE INDEX by_time ON times(at);
+		WITH moments(n, t) AS (VALUES (10, '2021-05-01 10:00:00'), (20, '2031-05-01 10:00:00'))
+		INSERT INTO times SELECT n + value, CASE value
+			WHEN 1 THEN unixepoch(t) * 1000 WHEN 2 THEN unixepoch(t) WHEN 3 THEN unixepoch(t) * 1000000
+			WHEN 4 THEN unixepoch(t) * 1000000000 WHEN 5 THEN julianday(t) WHEN 6 THEN t
+			WHEN 7 THEN strftime('%FT%H:%M:%f+00:00', t) WHEN 8 THEN strftime('%FT%T-11:00', t, '-11 hours')
+			ELSE t || ' +0000 UTC' END FROM moments, generate_series(1, 9);
+		INSERT INTO times VALUES (1, unixepoch('1971-06-01') * 1000), (2, unixepoch('1960-06-01') * 1000), (3, NULL), (4, 'never'),
+			(5, 2025)`)
+	const early, late = "11,12,13,14,15,16,17,18,19", "21,22,23,24,25,26,27,28,29"
+	p.openTable("times")
+	p.tryConditions([]rowCondition{
+		{"at", ">", "2030", late},
+		{"at", "<", "2023", "1,2," + early},
+		{"at", "<", "1970", "2"},
+		{"at", ">=", "2021-06", "5," + late},
+		{"at", "<=", "2021-05-01 10:01", "1,2," + early},
+		{"at", "<", "2021-05-01 10:00", "1,2"},
+		{"at", ">", "2025-01-02", late},
+		{"at", "=", "2021-05-01T12:00+02:00", "11,12,13,14,15,16,17,18"},
+		{"at", "!=", "2031-05-01 10:00:00.000", "1,2,3,4,5," + early + ",29"},
+		{"at", "=", "never", "4"},
+		{"at", "=", "1619863200000", "11,16,17,18"},
+		{"at", ">", "1900000000000", "13,14,21,23,24,26,27,28,29"},
+		{"at", "=", "2031-05-01 10:00", "21,22,23,24,25,26,27,28"},
+	})
+	p.Expect(pagePlan+".then(plan => plan.includes('by_time') && !plan.includes('SCAN'))", "true")
+}
+
+// leaveLoadingTable changes the address while the console still shows a table, which then changes its own parameters
+// before the event hashchange arrives. It uses the tables that filterTimes and filterMixedTypes have created.
+func (p console) leaveLoadingTable() {
+	p.T().Helper()
+	p.openTable("times")
+	p.Eval(`location.hash = '#/sql?table=checks'; document.querySelector('.rows .column').click()`)
+	p.Expect(cells(0), "1,2,3,4")
+
+	// Here the table is still loading, as it is just after a reload. pushState causes no event, so the test sends it later.
+	p.Eval(`new Promise(resolve => {
+		addEventListener('hashchange', () => {
+			history.pushState(null, '', '#/sql?table=checks');
+			resolve();
+		}, {once: true});
+		location.hash = '#/sql?table=times';
+	})`)
+	p.WaitForText(".count", "Rows 1–23")
+	p.Eval("dispatchEvent(new Event('hashchange'))")
+	p.Expect(cells(0), "1,2,3,4")
 }
 
 // filterRows uses the table that browseRows has created.

@@ -3,6 +3,7 @@
 import { h, icon, iconButton, input } from '../dom.js';
 import { t } from '../i18n.js';
 import { hasTextAffinity } from './schema.js';
+import { compareTimes, readTime } from './time.js';
 import { NULL, bind, display, identifier, isNumber, storageClass } from './value.js';
 
 /** @typedef {import('./schema.js').Schema} Schema */
@@ -18,13 +19,17 @@ import { NULL, bind, display, identifier, isNumber, storageClass } from './value
  * @typedef {object} Operand the right side of a condition
  * @property {Column} column the column with which the operand is compared
  * @property {Value[]} values what the operand can mean, the most specific value last
+ * @property {import('./time.js').Time} [time] the time that the operand means, if the column holds times
  * @property {any[]} params the parameters of the statement
  */
 
 /** @typedef {(quotedColumn: string, operand: Operand) => string} Comparison */
 
-/** @type {(operand: Operand) => string} */
-const list = ({ values, params }) => values.map(value => bind(value, params)).join(', ');
+/** @type {Comparison} */
+const equals = (c, { values, time, params }) => {
+  const listed = `${c} IN (${values.map(value => bind(value, params)).join(', ')})`;
+  return time ? `(${listed} OR ${compareTimes(c, '=', time, params)})` : listed;
+};
 
 /** @type {Comparison} */
 const contains = (c, { values, params }) => `instr(lower(${c}), lower(${bind(values[0], params)}))`;
@@ -34,7 +39,8 @@ const contains = (c, { values, params }) => `instr(lower(${c}), lower(${bind(val
  * than every number. A number is also compared with texts that begin with a digit, because it may be a year.
  * @type {(symbol: string) => Comparison}
  */
-const ordered = symbol => (c, { column, values, params }) => {
+const ordered = symbol => (c, { column, values, time, params }) => {
+  if (time) return compareTimes(c, symbol, time, params);
   const value = values[values.length - 1];
   const compared = `${c} ${symbol} ${bind(value, params)}`;
   if (value.kind !== 'number') return `${compared} AND typeof(${c}) = '${storageClass(value)}'`;
@@ -49,8 +55,8 @@ const ordered = symbol => (c, { column, values, params }) => {
 
 /** @type {Map<string, {label: string, unary?: boolean, sql: Comparison}>} */
 const OPERATORS = new Map([
-  ['=', { label: '=', sql: (c, operand) => `${c} IN (${list(operand)})` }],
-  ['!=', { label: '≠', sql: (c, operand) => `(${c} IS NULL OR ${c} NOT IN (${list(operand)}))` }],
+  ['=', { label: '=', sql: (c, operand) => equals(c, operand) }],
+  ['!=', { label: '≠', sql: (c, operand) => `(${c} IS NULL OR NOT ${equals(c, operand)})` }],
   ['>', { label: '>', sql: ordered('>') }],
   ['>=', { label: '≥', sql: ordered('>=') }],
   ['<', { label: '<', sql: ordered('<') }],
@@ -86,7 +92,8 @@ export function whereClause({ columns }, conditions, params) {
     const operator = OPERATORS.get(symbol);
     if (!column || !operator) throw new Error(t('The condition on {name} does not fit this table.', { name }));
     const values = typeof operand === 'string' ? readings(column, operand) : [operand];
-    return operator.sql(identifier(name), { column, values, params });
+    const time = typeof operand === 'string' ? readTime(column, operand.trim()) : undefined;
+    return operator.sql(identifier(name), { column, values, time, params });
   });
   return terms.length ? `WHERE ${terms.join(' AND ')}` : '';
 }
