@@ -16,16 +16,21 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
-// TestPoll uses docs/examples/poll in two windows, which stay open through a migration and the death of each node.
+// TestPoll uses docs/examples/poll in the windows of two users and a visitor, which stay open
+// through a migration and the death of each node.
 func TestPoll(t *testing.T) {
 	t.Parallel()
-	c := harness.StartKeyed(t, harness.APIKey, "--sqlite-enabled")
+	c := harness.StartKeyed(t, harness.APIKey, "--sqlite-enabled", "--public-sql-set", "public")
 	app := servePoll(t, c)
 	browser := browser.Start(t)
+	visitor := pollPage{browser.Open(app.url)}
+	visitor.vote(0)
+	visitor.expect("Sign in to vote.")
+	visitor.Reload()
 	ana := pollPage{browser.Open(app.url)}
 	ana.signIn("mistyped")
 	ana.WaitFor("the refusal", "problem.textContent !== '' && poll.hidden")
-	ana.Follow("#sign-out")
+	ana.Eval("document.querySelector('#sign-out').click()")
 	ana.signIn(app.token("Ana O'Núñez"))
 	ana.Reload() // She stays signed in.
 	ana.WaitFor("her name", `user.textContent === "Ana O'Núñez"`)
@@ -42,19 +47,23 @@ func TestPoll(t *testing.T) {
 	app.renameColumn()
 	for i, label := range []string{"Ceviche", "Ramen", "Falafel"} {
 		c.Nodes()[i].Kill()
-		ben.Eval(fmt.Sprintf("document.querySelectorAll('.vote')[%d].click()", i))
+		ben.vote(i)
 		ben.expect("✓ " + label + " 1, <i>Tacos 1")
 		ana.expect(label + " 1, ✓ <i>Tacos 1")
+		visitor.expect(label + " 1, <i>Tacos 1")
 		c.Nodes()[i].Start()
 		c.WaitReady()
 	}
 	ana.Eval("withdraw.click()")
 	ben.expect("✓ Falafel 1")
 	ana.WaitFor("the form", "choices.children.length === 4 && !suggest.hidden")
+	app.try("kissvdb sql 'UPDATE poll SET closed = TRUE'", "")
+	ben.vote(0)
+	ben.expect("✓ Falafel 1, The poll is closed.")
 
 	// The browser itself logs refused requests and broken connections.
 	expected := regexp.MustCompile(`^error: Failed to load resource: `)
-	if lines := slices.DeleteFunc(slices.Concat(ana.Lines(), ben.Lines()), expected.MatchString); len(lines) > 0 {
+	if lines := slices.DeleteFunc(slices.Concat(ana.Lines(), ben.Lines(), visitor.Lines()), expected.MatchString); len(lines) > 0 {
 		t.Errorf("the consoles show %q", lines)
 	}
 }
@@ -124,7 +133,13 @@ func (p pollPage) fill(form, text string) {
 func (p pollPage) signIn(token string) {
 	p.T().Helper()
 	p.fill("#token", token)
-	p.Follow("#token button")
+	p.Eval("document.querySelector('#token button').click()")
+}
+
+func (p pollPage) vote(index int) {
+	p.T().Helper()
+	p.WaitFor("the choices", "choices.children.length > 0")
+	p.Eval(fmt.Sprintf("document.querySelectorAll('.vote')[%d].click()", index))
 }
 
 func (p pollPage) suggest(label string) {
@@ -137,15 +152,16 @@ func (p pollPage) suggest(label string) {
 func (p pollPage) bypass(node string) {
 	p.T().Helper()
 	for call, want := range map[string]string{
-		"exec('CALL vote', { choice: 99 })":                  "SQLITE_CONSTRAINT_FOREIGNKEY",
+		"exec('CALL vote', { choice: 99 })":                  "This choice is not on the list.",
 		"exec('CALL vote', { choice: 2, _sub: 'Eve' })":      "invalid_argument",
 		"exec('CALL suggest', { label: 'x\\0'.repeat(99) })": "SQLITE_CONSTRAINT_CHECK",
-		"exec('CALL withdraw', { choice: 5 })":               "0 rows",
+		"exec('CALL withdraw', { choice: 5 })":               "You can withdraw only your own suggestion.",
 		"live('SELECT * FROM votes').next()":                 "forbidden",
 	} {
 		got := p.Eval(`import('` + node + `/client.js')
 			.then(({ KissVDB }) => new KissVDB(undefined, { key: sessionStorage.token, learn: false }).` + call + `)
-			.then(result => result.rows_affected + ' rows', error => error.sqlite_code ?? error.code)`)
+			.then(result => result.rows_affected + ' rows', error =>
+				error.sqlite_code === 'SQLITE_CONSTRAINT_TRIGGER' ? error.message : error.sqlite_code ?? error.code)`)
 		if got != want {
 			p.T().Errorf("%s: got %s, want %s", call, got, want)
 		}

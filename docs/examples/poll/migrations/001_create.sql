@@ -20,4 +20,13 @@ CREATE TABLE votes (
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX votes_by_choice ON votes (choice);
 
+CREATE VIEW totals AS SELECT id, label, count(voter) AS votes FROM choices LEFT JOIN votes ON choice = id GROUP BY id;
+
+CREATE TABLE poll (closed INTEGER NOT NULL) STRICT;
+
+-- A row that is inserted into this view fails the whole call, with the row's message.
+CREATE VIEW refusal (message) AS SELECT NULL;
+CREATE TRIGGER refuse INSTEAD OF INSERT ON refusal BEGIN SELECT RAISE(ABORT, new.message); END;
+
+INSERT INTO poll (closed) VALUES (FALSE);
 INSERT INTO choices (label) VALUES ('Ceviche'), ('Ramen'), ('Falafel'), ('Pizza');

@@ -11,7 +11,8 @@ export async function attempt(action) {
   try {
     await action();
   } catch (/** @type {any} */ error) {
-    element('#problem').textContent = error.message;
+    // If a refused token cannot be replaced, the cause says why.
+    element('#problem').textContent = (error.code === 'unauthorized' && error.cause?.message) || error.message;
   }
 }
 

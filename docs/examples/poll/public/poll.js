@@ -1,4 +1,4 @@
-// The poll itself. It knows the names in statements/poll.sql, and nothing about the tables.
+// The poll itself. It knows the names in the folder statements, and nothing about the tables.
 import { attempt, element, onSubmit } from './dom.js';
 
 /**
@@ -7,55 +7,60 @@ import { attempt, element, onSubmit } from './dom.js';
  * @typedef {{name: string, chosen: number | null, suggested: number | null}} Me
  */
 
-/** Shows the poll and keeps it up to date. The user's actions only write: the live query brings their effects back,
- *  like those of other users.
+/** Shows the totals to a visitor, and keeps them up to date.
+ *  @type {(db: KissVDB) => Promise<void>} */
+export async function watchPoll(db) {
+  for await (const { rows } of db.live('CALL totals')) {
+    showChoices(/** @type {Choice[]} */ (rows), null, () => { throw new Error('Sign in to vote.'); });
+  }
+}
+
+/** Shows the poll to a user, and keeps it up to date. The user's actions only write: the live query brings their
+ *  effects back, like those of other users.
  *  @type {(db: KissVDB) => Promise<void>} */
 export async function runPoll(db) {
-  onSubmit(element('#suggest'), label => suggest(db, label));
+  onSubmit(element('#suggest'), label => db.exec('CALL suggest', { label }));
   for await (const { results } of db.liveAll([{ sql: 'CALL totals' }, { sql: 'CALL me' }])) {
     const choices = /** @type {Choice[]} */ (results[0].rows);
     const me = /** @type {Me} */ (results[1].rows[0]);
     element('#user').textContent = me.name;
-    showChoices(db, choices, me);
+    showChoices(choices, me.chosen, choice => db.exec('CALL vote', { choice }));
     showSuggestion(db, choices.find(choice => choice.id === me.suggested));
   }
 }
 
-/** @type {(db: KissVDB, label: string) => Promise<void>} */
-async function suggest(db, label) {
-  try {
-    await db.exec('CALL suggest', { label });
-  } catch (/** @type {any} */ error) {
-    if (error.sqlite_code === 'SQLITE_CONSTRAINT_UNIQUE') throw new Error(`“${label}” is on the list already.`);
-    if (error.sqlite_code === 'SQLITE_CONSTRAINT_TRIGGER') throw new Error('The poll has no room for another choice.');
-    throw error;
-  }
+/** Removes all that belongs to the previous user.
+ *  @type {() => void} */
+export function clearPoll() {
+  element('#summary').textContent = 'Connecting …';
+  for (const selector of ['#user', '#choices']) element(selector).replaceChildren();
+  for (const selector of ['#suggest', '#withdraw', '#offline', '#paused']) element(selector).hidden = true;
 }
 
 /** Updates the list in place, so that the bars move smoothly and the keyboard's focus stays on its choice.
- *  @type {(db: KissVDB, choices: Choice[], me: Me) => void} */
-function showChoices(db, choices, me) {
+ *  @type {(choices: Choice[], chosen: number | null, vote: (choice: number) => unknown) => void} */
+function showChoices(choices, chosen, vote) {
   const total = choices.reduce((sum, choice) => sum + choice.votes, 0);
   const withdrawn = new Set(element('#choices').children);
   for (const { id, label, votes } of choices) {
-    const item = document.getElementById(`choice-${id}`) ?? addItem(db, id);
+    const item = document.getElementById(`choice-${id}`) ?? addItem(id, vote);
     withdrawn.delete(item);
     item.style.setProperty('--share', `${100 * votes / (total || 1)}%`);
     element('span', item).textContent = label;
     element('b', item).textContent = String(votes);
-    element('button', item).setAttribute('aria-pressed', String(id === me.chosen));
+    element('button', item).setAttribute('aria-pressed', String(id === chosen));
   }
   for (const item of withdrawn) item.remove();
-  const hint = me.chosen === null ? 'Pick one.' : 'You can change yours.';
+  const hint = chosen === null ? 'Pick one.' : 'You can change yours.';
   element('#summary').textContent = `${total} ${total === 1 ? 'vote' : 'votes'} so far. ${hint}`;
 }
 
-/** @type {(db: KissVDB, choice: number) => HTMLElement} */
-function addItem(db, choice) {
+/** @type {(choice: number, vote: (choice: number) => unknown) => HTMLElement} */
+function addItem(choice, vote) {
   const template = /** @type {HTMLTemplateElement} */ (element('template'));
   const item = element('li', document.importNode(template.content, true));
   item.id = `choice-${choice}`;
-  element('button', item).onclick = () => attempt(() => db.exec('CALL vote', { choice }));
+  element('button', item).onclick = () => attempt(() => vote(choice));
   return element('#choices').appendChild(item);
 }
 
