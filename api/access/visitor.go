@@ -33,7 +33,7 @@ func (v *Visitors) Token(address netip.Addr) *Token {
 		network, _ := address.Prefix(ipv6Network) // Only an invalid length can fail.
 		address = network.Addr()
 	}
-	account := allVisitors + accountID(address.AsSlice())
+	account := "visitor " + accountID(address.AsSlice())
 	return &Token{Rate: v.crowd.Rate, Principal: []byte(account), set: v.set, account: account}
 }
 
