@@ -11,8 +11,12 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// maxBacklog is the expected running time of the visitors' waiting queries, beyond which further queries are refused.
-const maxBacklog = time.Second
+const (
+	// maxBacklog is the expected running time of the visitors' waiting queries, beyond which further queries are refused.
+	maxBacklog = time.Second
+	// maxCrowdWait limits the wait of a query if the queries before it take longer than expected.
+	maxCrowdWait = 5 * time.Second
+)
 
 // A crowd gives the queries of all visitors the scan time of one account. A query has passed the same limits for its
 // address before, so each address has only a few queries in the queue, and the addresses take turns.
@@ -37,13 +41,15 @@ func (c *crowd) gateFor(w *response) node.Crowd {
 	}
 }
 
-// enter waits for a turn. It fails at once if the backlog is too long, or later if ctx ends.
+// enter waits for a turn. It fails at once if the backlog is too long, or later if the wait is.
 func (c *crowd) enter(ctx context.Context) (leave func(ran time.Duration), ok bool) {
 	ahead := c.waiting.Add(1) - 1
 	defer c.waiting.Add(-1)
 	if time.Duration(ahead*c.average.Load()) > maxBacklog {
 		return nil, false
 	}
+	ctx, cancel := context.WithTimeout(ctx, maxCrowdWait)
+	defer cancel()
 	leaveSlot, err := enterScans(ctx, c.limiter, c.account)
 	if err != nil {
 		return nil, false

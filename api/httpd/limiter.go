@@ -41,8 +41,8 @@ type limiter struct {
 	shares    shares
 	strangers strangers
 
-	// These are queues of *slot, oldest first. A client connection is in none of them while its request is
-	// being handled.
+	// These are queues of *slot, oldest first. While its request is being handled, a client connection is in a
+	// queue of strangers instead, or in none if the request has a credential.
 	pending   list.List // client connections that have not sent a request yet
 	idle      list.List // client connections that are between two requests
 	idleSpare list.List // spare connections with no request in progress

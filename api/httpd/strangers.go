@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// maxArriving is the number of requests that may be between their arrival and the check of their credentials at one time.
+const maxArriving = 8
+
 // strangers tracks the busy connections on which no request has shown a valid credential. Every connection begins as such,
 // so requests that never reach a handler count too. When the server is full, strangers make way for every client with a
 // credential, and beyond half of the connections for every new connection. strangers is guarded by limiter.mu.
@@ -22,13 +25,14 @@ func (g *strangers) tolerate(s *slot) {
 	s.moveTo(&g.tolerated)
 }
 
-// lingering returns the connection that has been tolerated the longest. It returns nil unless that connection has had the
-// time to show its credential.
+// lingering returns the connection that has been tolerated the longest. It returns nil if that connection may merely be
+// about to show its credential.
 func (g *strangers) lingering() *slot {
-	if g.tolerated.Len() == 0 || time.Since(oldest(&g.tolerated).toleratedSince) < burstGrace {
-		return nil
+	n := g.tolerated.Len()
+	if n > maxArriving || n > 0 && time.Since(oldest(&g.tolerated).toleratedSince) > burstGrace {
+		return oldest(&g.tolerated)
 	}
-	return oldest(&g.tolerated)
+	return nil
 }
 
 // victim returns the connection that makes way for a client with a credential, or nil if there is none.
