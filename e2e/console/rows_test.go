@@ -178,6 +178,22 @@ func (p console) filterTimes() {
 		{"at", "=", "2031-05-01 10:00", "21,22,23,24,25,26,27,28"},
 	})
 	p.Expect(pagePlan+".then(plan => plan.includes('by_time') && !plan.includes('SCAN'))", "true")
+
+	p.exec(`CREATE TABLE odd_times(id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO odd_times(at) VALUES
+		('2021-05-01 10:00:00.123100'), ('2021-05-01 10:00:00.123400'), ('2021-05-01T12:00:00.1236+02:00'), (1619863200123600),
+		(1619863200123600001), ('2021-05-01 10:00:00.999900'), ('9999-12-31'), ('2021-03-02'), (20310501), (1619863200000)`)
+	p.openTable("odd_times")
+	p.tryConditions([]rowCondition{
+		{"at", "=", "2021-05-01 10:00:00.123600", "3,4"},
+		{"at", ">", "2021-05-01 10:00:00.123600", "5,6,7,9"},
+		{"at", "<=", "2021-05-01 10:00:00.1234", "1,2,8,10"},
+		{"at", "=", "2021-05-01 10:00:00.9999", "6"},
+		{"at", "=", "9999-12-31", "7"},
+		{"at", "=", "2021-02-30", ""},
+		{"at", ">", "1600", "1,2,3,4,5,6,7,8,9,10"},
+		{"at", ">", "2030", "7,9"},
+		{"at", "=", "2021-5-1 12:00+0200", "10"},
+	})
 }
 
 // leaveLoadingTable changes the address while the console still shows a table, which then changes its own parameters

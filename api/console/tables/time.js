@@ -5,12 +5,13 @@ import { bind, isNumber } from './value.js';
 
 /**
  * @typedef {object} Time a time that the user has typed
- * @property {number} ms the Unix time of its beginning
+ * @property {number} ms the Unix time of its beginning, rounded down
+ * @property {bigint} ns the same time in nanoseconds
  * @property {string} text its form for a comparison with texts that SQLite cannot read as times
  * @property {string} [number] what the user has typed, if that is a number other than a year
  */
 
-/** @typedef {{fromMs: (ms: number) => number, toMs: (number: number) => number}} Unit */
+/** @typedef {{from: (time: Time) => number | string, toMs: (number: number) => number}} Unit */
 
 const DAY = 86_400_000;
 /** The ms from the beginning of the Julian days to the beginning of Unix time. */
@@ -19,43 +20,68 @@ const JULIAN_EPOCH = 210_866_760_000_000;
 const FIRST = Date.UTC(1000, 0), LAST = Date.UTC(10_000, 0) - 1;
 
 /** Matches a time in ISO 8601, which may end after any of its fields. */
-const ISO = /^([1-9]\d{3})(?:-(\d\d)(?:-(\d\d)(?:[T ](\d\d)(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)? ?(Z|[+-]\d\d:\d\d)?)?)?)?$/i;
+const ISO = /^([1-9]\d{3})(?:-(\d\d?)(?:-(\d\d?)(?:[T ](\d\d?)(?::(\d\d)(?::(\d\d)(?:\.(\d+))?)?)? ?(Z|[+-]\d\d:?\d\d)?)?)?)?$/i;
 
-/** @type {Unit} */ const SECONDS = { fromMs: ms => ms / 1e3, toMs: n => n * 1e3 };
-/** @type {Unit} */ const MILLISECONDS = { fromMs: ms => ms, toMs: n => n };
-/** @type {Unit} */ const MICROSECONDS = { fromMs: ms => ms * 1e3, toMs: n => n / 1e3 };
-/** @type {Unit} */ const NANOSECONDS = { fromMs: ms => ms * 1e6, toMs: n => n / 1e6 };
-/** @type {Unit} */ const JULIAN_DAYS = { fromMs: ms => (ms + JULIAN_EPOCH) / DAY, toMs: n => n * DAY - JULIAN_EPOCH };
-/** @type {Unit} A year stands for its beginning, so each of its later times lies between two years. */
-const YEARS = {
-  fromMs(ms) {
-    const year = new Date(ms).getUTCFullYear();
-    return ms === Date.UTC(year, 0) ? year : year + 0.5;
+/** Returns the unit of Unix time that has 10 to the given power of nanoseconds.
+ *  @type {(power: number) => Unit} */
+const unixUnit = power => ({
+  from({ ns }) {
+    const size = BigInt(10 ** power), whole = ns / size;
+    return ns % size === 0n && BigInt.asIntN(64, whole) === whole ? `${whole}` : Number(`${ns}e-${power}`).toExponential();
   },
-  toMs: year => Date.UTC(year, 0),
-};
+  toMs: n => n * 10 ** power / 1e6,
+});
+
+/** Returns a unit whose numbers stand for the beginnings of periods. Each later time lies between two numbers.
+ *  @type {(numberOf: (date: Date) => number, toMs: (number: number) => number) => Unit} */
+const calendarUnit = (numberOf, toMs) => ({
+  from({ ms, ns }) {
+    const number = numberOf(new Date(ms));
+    return ns === nanoseconds(toMs(number)) ? number : number + 0.5;
+  },
+  toMs,
+});
+
+const julianDay = (/** @type {number} */ ms) => (ms + JULIAN_EPOCH) / DAY;
+const nanoseconds = (/** @type {number} */ ms) => BigInt(ms) * 1_000_000n;
+
+const SECONDS = unixUnit(9), MILLISECONDS = unixUnit(6), MICROSECONDS = unixUnit(3), NANOSECONDS = unixUnit(0);
+/** @type {Unit} */ const JULIAN_DAYS = { from: ({ ms }) => julianDay(ms), toMs: n => n * DAY - JULIAN_EPOCH };
+const YEARS = calendarUnit(date => date.getUTCFullYear(), year => Date.UTC(year, 0));
+/** The digits of a date, such as 20310501. */
+const DIGITS = calendarUnit(
+  date => date.getUTCFullYear() * 1e4 + (date.getUTCMonth() + 1) * 100 + date.getUTCDate(),
+  n => Date.UTC(n / 1e4, Math.floor(n / 100) % 100 - 1, n % 100));
 
 /** The size of a number tells its unit. Each range begins at its number, and ends where the next range begins.
  *  @type {[from: number, unit: Unit][]} */
 const RANGES = [
   [-Infinity, NANOSECONDS], [-3e17, MICROSECONDS], [-3e14, MILLISECONDS], [-1e10, SECONDS],
-  [1000, YEARS], [10_000, SECONDS], [JULIAN_DAYS.fromMs(FIRST), JULIAN_DAYS], [JULIAN_DAYS.fromMs(LAST), SECONDS],
-  [1e10, MILLISECONDS], [3e14, MICROSECONDS], [3e17, NANOSECONDS],
+  [1000, YEARS], [10_000, SECONDS], [julianDay(FIRST), JULIAN_DAYS], [julianDay(LAST), SECONDS],
+  [19_000_101, DIGITS], [21_001_232, SECONDS], [1e10, MILLISECONDS], [3e14, MICROSECONDS], [3e17, NANOSECONDS],
 ];
 
 /** Returns the time that a typed text means, if the column is declared for times. Without a zone, the text is in UTC.
  *  @type {(column: import('./schema.js').Column, text: string) => Time | undefined} */
 export function readTime(column, text) {
   if (!/DATE|TIMESTAMP/i.test(column.type) || hasTextAffinity(column)) return undefined;
-  const [, year, month = '01', day = '01', hour = '00', minute = '00', second = '00', zone = 'Z'] = ISO.exec(text) ?? [];
-  if (year) {
-    const ms = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}${zone.toUpperCase()}`);
-    return Number.isNaN(ms) ? undefined : { ms, text };
-  }
+  const fields = ISO.exec(text);
+  if (fields) return readFields(fields);
   if (!isNumber(text)) return undefined;
   const [, unit] = RANGES.filter(([from]) => from <= Number(text)).reverse()[0];
   const ms = withinYears(Math.round(unit.toMs(Number(text))));
-  return { ms, text: textOf(ms), number: text };
+  return { ms, ns: nanoseconds(ms), text: textOf(ms), number: text };
+}
+
+/** Returns the time in a match of ISO, or undefined if the calendar has no such time.
+ *  @type {(match: string[]) => Time | undefined} */
+function readFields([text, year, month = '1', day = '1', hour = '0', minute = '00', second = '00', fraction = '', zone = 'Z']) {
+  const two = (/** @type {string} */ digits) => digits.padStart(2, '0');
+  const local = `${year}-${two(month)}-${two(day)}T${two(hour)}:${minute}:${second}`;
+  const whole = Date.parse(local + zone.toUpperCase().replace(/:?(\d\d)$/, ':$1'));
+  if (Number.isNaN(whole) || !new Date(`${local}Z`).toISOString().startsWith(local)) return undefined;
+  const ns = Number(fraction.padEnd(9, '0').slice(0, 9));
+  return { ms: whole + Math.floor(ns / 1e6), ns: nanoseconds(whole) + BigInt(ns), text };
 }
 
 /**
@@ -85,12 +111,16 @@ export function compareTimes(c, symbol, time, params) {
 
   // A typed number is compared with the stored numbers as it is, because the table shows them as they are.
   const numbers = time.number ? inRange(-Infinity, Infinity, time.number)
-    : RANGES.flatMap(([from, unit], i) => inRange(from, RANGES[i + 1]?.[0] ?? Infinity, unit.fromMs(time.ms)));
+    : RANGES.flatMap(([from, unit], i) => inRange(from, RANGES[i + 1]?.[0] ?? Infinity, unit.from(time)));
   // The zone of a text moves its date by at most a day.
   const first = takesEarlier ? "''" : text(textOf(time.ms - DAY).slice(0, 10));
   const last = takesLater ? "':'" : text(`${textOf(time.ms + DAY).slice(0, 10)}~`);
-  const asTime = `round(unixepoch(${c}, 'subsec') * 1000) ${symbol} ${number(time.ms)}`;
-  const texts = `${c} >= ${first} AND ${c} < ${last} AND +${c} >= '0' AND ifnull(${asTime}, +${c} ${symbol} ${text(time.text)})`;
+  // SQLite keeps only milliseconds, so the fraction of a second is read from the text.
+  const seconds = Math.floor(time.ms / 1e3), fraction = `iif(substr(${c}, 20, 1) = '.', substr(${c}, 20), 0)`;
+  const asTime = `(unixepoch(${c}), round(${fraction} * 1e9)) ${symbol} `
+    + `(${number(seconds)}, ${number(`${time.ns - nanoseconds(seconds * 1e3)}`)})`;
+  const compared = `iif(unixepoch(${c}) IS NULL, +${c} ${symbol} ${text(time.text)}, ${asTime})`;
+  const texts = `${c} >= ${first} AND ${c} < ${last} AND +${c} >= '0' AND ${compared}`;
   return `(${[...numbers, texts].join(' OR ')})`;
 }
 
