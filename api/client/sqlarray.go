@@ -15,7 +15,7 @@ const maxArrayDepth = 1000
 
 // encodeArray encodes a slice or an array that is the value of a parameter. Its elements are encoded like parameters.
 func encodeArray(v reflect.Value) ([]byte, error) {
-	if err := checkInArray(v, 0); err != nil {
+	if err := checkInArray(v, 0, false); err != nil {
 		return nil, err
 	}
 	elements := make([]param, v.Len())
@@ -47,8 +47,9 @@ func isBytes(v reflect.Value) bool {
 	return (v.Kind() == reflect.Array || v.Kind() == reflect.Slice) && v.Type().Elem() == reflect.TypeFor[byte]()
 }
 
-// checkInArray returns an error if v contains a value that JSON would turn into another value.
-func checkInArray(v reflect.Value, depth int) error {
+// checkInArray returns an error if v contains a value that JSON would turn into another value. inObject is true within a
+// struct or a map, whose parts encoding/json encodes without asking a driver.Valuer for its value.
+func checkInArray(v reflect.Value, depth int, inObject bool) error {
 	if v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
@@ -62,11 +63,14 @@ func checkInArray(v reflect.Value, depth int) error {
 			return nil
 		case driver.Valuer:
 			if reflect.Indirect(v).Kind() == reflect.Struct {
+				if inObject {
+					return notInArray("a "+v.Type().String()+" within an object", "use a pointer to its value instead")
+				}
 				plain, err := value.Value()
 				if err != nil {
 					return err
 				}
-				return checkInArray(reflect.ValueOf(plain), depth+1)
+				return checkInArray(reflect.ValueOf(plain), depth+1, false)
 			}
 		}
 	}
@@ -80,8 +84,9 @@ func checkInArray(v reflect.Value, depth int) error {
 	case v.CanFloat() && math.IsNaN(v.Float()):
 		return notInArray("NaN", "pass nil for NULL")
 	}
+	inObject = inObject || v.Kind() == reflect.Struct || v.Kind() == reflect.Map
 	for part := range encodedParts(v) {
-		if err := checkInArray(part, depth+1); err != nil {
+		if err := checkInArray(part, depth+1, inObject); err != nil {
 			return err
 		}
 	}

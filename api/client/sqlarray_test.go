@@ -33,6 +33,7 @@ func TestArrayParams(t *testing.T) {
 	for i, value := range []any{
 		[][]byte{{1}}, []Blob{{1}}, [32]byte{}, []sql.Null[[]byte]{{V: []byte{1}, Valid: true}}, []struct{ B *Blob }{{&Blob{1}}},
 		[]string{"\xff"}, []item{{Name: "\xff"}}, []map[string]int{{"\xff": 1}}, []float32{float32(math.NaN())}, cycle,
+		[]struct{ Name sql.NullString }{{}},
 	} {
 		if got, err := encode(param{value}); !errors.Is(err, ErrInvalidArgument) {
 			t.Errorf("value %d: got %s, %v", i, got, err)
