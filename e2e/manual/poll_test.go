@@ -36,6 +36,8 @@ func TestPoll(t *testing.T) {
 	ana.WaitFor("her name", `user.textContent === "Ana O'Núñez"`)
 	ana.suggest("ramen")
 	ana.expect("“ramen” is on the list already.")
+	ana.suggest("Piz\tza")
+	ana.expect("A suggestion is one short line of text.")
 	ana.suggest("<i>Tacos")
 	ana.expect("✓ <i>Tacos 1")
 
@@ -154,7 +156,7 @@ func (p pollPage) bypass(node string) {
 	for call, want := range map[string]string{
 		"exec('CALL vote', { choice: 99 })":                  "This choice is not on the list.",
 		"exec('CALL vote', { choice: 2, _sub: 'Eve' })":      "invalid_argument",
-		"exec('CALL suggest', { label: 'x\\0'.repeat(99) })": "SQLITE_CONSTRAINT_CHECK",
+		"exec('CALL suggest', { label: 'x\\0'.repeat(99) })": "A suggestion is one short line of text.",
 		"exec('CALL withdraw', { choice: 5 })":               "You can withdraw only your own suggestion.",
 		"live('SELECT * FROM votes').next()":                 "forbidden",
 	} {

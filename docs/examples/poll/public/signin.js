@@ -13,8 +13,12 @@ import { ErrorResponse, User, UserManager, WebStorageStateStore } from 'oidc-cli
 
 /** The address to which the provider sends the user back. It must be registered there. */
 const PAGE = location.origin + location.pathname;
-/** The lock that a tab holds while it replaces or removes the tokens, because a refresh token may be valid only once. */
+/** The lock that a tab holds while it replaces the tokens, because a refresh token may be valid only once. */
 const LOCK = 'signin';
+/** The item of localStorage that changes at each sign-out, so that a renewal which is under way cannot undo it. */
+const SIGN_OUT = 'signout';
+/** The errors with which a provider reports an outage. Any other refusal of a renewal ends the session. */
+const TEMPORARY_ERRORS = ['server_error', 'temporarily_unavailable'];
 /** The time that a change of localStorage gets to reach the other tabs. A lock alone can overtake it. */
 const SPREAD_MS = 250;
 /** A token that is refused earlier than this before its expiry is kept, so that the page shows the cluster's reason. */
@@ -72,8 +76,8 @@ export class Session {
    *  @returns {Promise<void>} */
   async signOut() {
     const id_token_hint = (await this.#user())?.id_token;
+    localStorage.setItem(SIGN_OUT, crypto.randomUUID());
     await this.#forget();
-    await navigator.locks.request(LOCK, () => this.#forget()); // A renewal that was under way may have stored tokens.
     const manager = new UserManager(this.#settings);
     const endpoint = await manager.metadataService.getEndSessionEndpoint()
       .catch(failure('You are signed out of this page, but not of the sign-in service'));
@@ -101,17 +105,15 @@ export class Session {
 
   /** Replaces the tokens unless another tab has done so, or removes them if the user's session is over. */
   async #renew() {
-    const user = await this.#user();
+    const signOut = localStorage.getItem(SIGN_OUT), user = await this.#user();
     if (!user || !this.#isDue(user)) return;
-    if (user.refresh_token) {
-      await this.#manager.signinSilent().catch((/** @type {any} */ error) => {
-        const isOver = error instanceof ErrorResponse && error.error === 'invalid_grant';
-        return isOver ? this.#forget() : failure(UNAVAILABLE)(error);
-      });
-      await new Promise(resolve => setTimeout(resolve, SPREAD_MS));
-    } else if (user.profile.exp * 1000 < Date.now() + CLOCK_SKEW_MS) {
-      await this.#forget();
-    }
+    const renewed = !user.refresh_token ? user : await this.#manager.signinSilent().catch((/** @type {any} */ error) => {
+      const isRefusal = error instanceof ErrorResponse && !TEMPORARY_ERRORS.includes(error.error ?? '');
+      return isRefusal ? null : failure(UNAVAILABLE)(error);
+    });
+    const hasExpired = renewed?.id_token === user.id_token && user.profile.exp * 1000 < Date.now() + CLOCK_SKEW_MS;
+    if (!renewed || hasExpired || localStorage.getItem(SIGN_OUT) !== signOut) await this.#forget();
+    await new Promise(resolve => setTimeout(resolve, SPREAD_MS));
   }
 
   async #forget() {

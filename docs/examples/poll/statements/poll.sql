@@ -15,6 +15,8 @@ REPLACE INTO votes (voter, choice) VALUES (:_sub, :choice);
 
 -- name: suggest
 INSERT INTO refusal SELECT 'The poll is closed.' FROM poll WHERE closed;
+INSERT INTO refusal SELECT 'A suggestion is one short line of text.' WHERE typeof(:label) != 'text'
+  OR octet_length(trim(:label)) NOT BETWEEN 1 AND 120 OR instr(:label, char(0)) OR :label REGEXP '[\x01-\x1f]';
 INSERT INTO refusal SELECT '“' || trim(:label) || '” is on the list already.' FROM choices WHERE label = trim(:label);
 INSERT INTO refusal SELECT 'You have made a suggestion already.' FROM choices WHERE author = :_sub;
 INSERT INTO choices (label, author) VALUES (trim(:label), :_sub);
