@@ -17,8 +17,10 @@ const PAGE = location.origin + location.pathname;
 const LOCK = 'signin';
 /** The item of localStorage that changes at each sign-out, so that a renewal which is under way cannot undo it. */
 const SIGN_OUT = 'signout';
-/** The errors with which a provider reports an outage. Any other refusal of a renewal ends the session. */
-const TEMPORARY_ERRORS = ['server_error', 'temporarily_unavailable'];
+/** The errors of RFC 6749 with which a provider refuses a renewal. They end the session, and any other error is an outage. */
+const REFUSALS = [
+  'invalid_request', 'invalid_client', 'invalid_grant', 'unauthorized_client', 'unsupported_grant_type', 'invalid_scope',
+];
 /** The time that a change of localStorage gets to reach the other tabs. A lock alone can overtake it. */
 const SPREAD_MS = 250;
 /** A token that is refused earlier than this before its expiry is kept, so that the page shows the cluster's reason. */
@@ -108,7 +110,7 @@ export class Session {
     const signOut = localStorage.getItem(SIGN_OUT), user = await this.#user();
     if (!user || !this.#isDue(user)) return;
     const renewed = !user.refresh_token ? user : await this.#manager.signinSilent().catch((/** @type {any} */ error) => {
-      const isRefusal = error instanceof ErrorResponse && !TEMPORARY_ERRORS.includes(error.error ?? '');
+      const isRefusal = error instanceof ErrorResponse && REFUSALS.includes(error.error ?? '');
       return isRefusal ? null : failure(UNAVAILABLE)(error);
     });
     const hasExpired = renewed?.id_token === user.id_token && user.profile.exp * 1000 < Date.now() + CLOCK_SKEW_MS;
