@@ -372,6 +372,7 @@ export const spanish = {
   'is empty': 'está vacío',
   'is NULL': 'es NULL',
   'is not NULL': 'no es NULL',
+  'The calendar has no time {time}.': 'El calendario no tiene la fecha {time}.',
   'The condition on {name} does not fit this table.': 'La condición sobre {name} no corresponde a esta tabla.',
   'Type of {name}': 'Tipo de {name}',
   'default': 'por defecto',

@@ -3,7 +3,7 @@
 import { h, icon, iconButton, input } from '../dom.js';
 import { t } from '../i18n.js';
 import { hasTextAffinity } from './schema.js';
-import { compareTimes, readTime } from './time.js';
+import { compareTimes, isImpossibleTime, readTime } from './time.js';
 import { NULL, bind, display, identifier, isNumber, storageClass } from './value.js';
 
 /** @typedef {import('./schema.js').Schema} Schema */
@@ -92,6 +92,9 @@ export function whereClause({ columns }, conditions, params) {
     const operator = OPERATORS.get(symbol);
     if (!column || !operator) throw new Error(t('The condition on {name} does not fit this table.', { name }));
     const values = typeof operand === 'string' ? readings(column, operand) : [operand];
+    if (typeof operand === 'string' && /[<>]/.test(symbol) && isImpossibleTime(column, operand.trim())) {
+      throw new Error(t('The calendar has no time {time}.', { time: operand }));
+    }
     const time = typeof operand === 'string' ? readTime(column, operand.trim()) : undefined;
     return operator.sql(identifier(name), { column, values, time, params });
   });

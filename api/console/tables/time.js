@@ -11,7 +11,7 @@ import { bind, isNumber } from './value.js';
  * @property {string} [number] what the user has typed, if that is a number other than a year
  */
 
-/** @typedef {{from: (time: Time) => number | string, toMs: (number: number) => number}} Unit */
+/** @typedef {{from: (time: Time) => number | string, toMs: (number: number) => number, power?: number}} Unit */
 
 const DAY = 86_400_000;
 /** The ms from the beginning of the Julian days to the beginning of Unix time. */
@@ -30,6 +30,7 @@ const unixUnit = power => ({
     return ns % size === 0n && BigInt.asIntN(64, whole) === whole ? `${whole}` : Number(`${ns}e-${power}`).toExponential();
   },
   toMs: n => n * 10 ** power / 1e6,
+  power,
 });
 
 /** Returns a unit whose numbers stand for the beginnings of periods. Each later time lies between two numbers.
@@ -64,24 +65,41 @@ const RANGES = [
 /** Returns the time that a typed text means, if the column is declared for times. Without a zone, the text is in UTC.
  *  @type {(column: import('./schema.js').Column, text: string) => Time | undefined} */
 export function readTime(column, text) {
-  if (!/DATE|TIMESTAMP/i.test(column.type) || hasTextAffinity(column)) return undefined;
+  if (!holdsTimes(column)) return undefined;
   const fields = ISO.exec(text);
   if (fields) return readFields(fields);
   if (!isNumber(text)) return undefined;
   const [, unit] = RANGES.filter(([from]) => from <= Number(text)).reverse()[0];
-  const ms = withinYears(Math.round(unit.toMs(Number(text))));
-  return { ms, ns: nanoseconds(ms), text: textOf(ms), number: text };
+  const rounded = Math.round(unit.toMs(Number(text)));
+  const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*))?$/.exec(text) ?? [];
+  if (unit.power === undefined || !whole || rounded !== withinYears(rounded)) {
+    return { ...timeAt(nanoseconds(withinYears(rounded))), number: text };
+  }
+  return { ...timeAt(BigInt(whole + fraction.padEnd(unit.power, '0').slice(0, unit.power))), number: text };
+}
+
+/** Returns whether a typed text has the form of a time that the calendar lacks, such as 30 February.
+ *  @type {(column: import('./schema.js').Column, text: string) => boolean} */
+export const isImpossibleTime = (column, text) => holdsTimes(column) && ISO.test(text) && !readTime(column, text);
+
+/** @type {(column: import('./schema.js').Column) => boolean} */
+const holdsTimes = column => /DATE|TIMESTAMP/i.test(column.type) && !hasTextAffinity(column);
+
+/** @type {(ns: bigint) => Time} */
+function timeAt(ns) {
+  const ms = Number(ns / 1_000_000n) - (ns % 1_000_000n < 0n ? 1 : 0);
+  const rest = ns - nanoseconds(Math.floor(ms / 1e3) * 1e3);
+  return { ms, ns, text: textOf(ms) + `.${`${rest}`.padStart(9, '0')}`.replace(/\.?0+$/, '') };
 }
 
 /** Returns the time in a match of ISO, or undefined if the calendar has no such time.
  *  @type {(match: string[]) => Time | undefined} */
-function readFields([text, year, month = '1', day = '1', hour = '0', minute = '00', second = '00', fraction = '', zone = 'Z']) {
+function readFields([, year, month = '1', day = '1', hour = '0', minute = '00', second = '00', fraction = '', zone = 'Z']) {
   const two = (/** @type {string} */ digits) => digits.padStart(2, '0');
   const local = `${year}-${two(month)}-${two(day)}T${two(hour)}:${minute}:${second}`;
   const whole = Date.parse(local + zone.toUpperCase().replace(/:?(\d\d)$/, ':$1'));
   if (Number.isNaN(whole) || !new Date(`${local}Z`).toISOString().startsWith(local)) return undefined;
-  const ns = Number(fraction.padEnd(9, '0').slice(0, 9));
-  return { ms: whole + Math.floor(ns / 1e6), ns: nanoseconds(whole) + BigInt(ns), text };
+  return timeAt(nanoseconds(whole) + BigInt(fraction.padEnd(9, '0').slice(0, 9)));
 }
 
 /**
