@@ -41,7 +41,8 @@ func (c *crowd) gateFor(w *response) node.Crowd {
 	}
 }
 
-// enter waits for a turn. It fails at once if the backlog is too long, or later if the wait is.
+// enter waits for a turn. It fails at once if the backlog exceeds maxBacklog, and otherwise after maxCrowdWait or when ctx
+// ends.
 func (c *crowd) enter(ctx context.Context) (leave func(ran time.Duration), ok bool) {
 	ahead := c.waiting.Add(1) - 1
 	defer c.waiting.Add(-1)

@@ -81,8 +81,8 @@ type versionWrite struct {
 	version int
 }
 
-// writeSteadily sends rate writes per second from start until end, however many are still waiting. body returns the body
-// of the i-th write.
+// writeSteadily sends rate writes per second from start until end, however many are still waiting.
+// The function body returns the request body for the write with index i.
 func writeSteadily(ctx context.Context, to *node, body func(i int) string, rate int, start, end time.Time) []versionWrite {
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
