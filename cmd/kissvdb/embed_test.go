@@ -84,6 +84,26 @@ func TestEmbedWarnsWithoutText(t *testing.T) {
 	}
 }
 
+func TestEmbedDoesNotWarnAboutCorrectedFields(t *testing.T) {
+	t.Parallel()
+	provider := httptest.NewServer(embeddingtest.New(64))
+	t.Cleanup(provider.Close)
+	_, port := serveOnFreePort(t, "--logs", "error", "--embed-url", provider.URL)
+	run := func(command string) string {
+		t.Helper()
+		_, stderr, code := runOnce(append(strings.Fields(command), "--port", port)...)
+		if code != exitOK {
+			t.Fatalf("%s: exit %d\n%s", command, code, stderr)
+		}
+		return stderr
+	}
+	run(`doc put faq pumps {"body":"rinse"}`)
+	run("embed set faq --model small --fields bdy --wait")
+	if stderr := run("embed set faq --model small --fields body"); stderr != "" {
+		t.Errorf("the corrected setting is reported as %q", stderr)
+	}
+}
+
 func TestEmbedHeldSwitch(t *testing.T) {
 	t.Parallel()
 	_, run := serveWithProvider(t)

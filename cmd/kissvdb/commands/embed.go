@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +61,9 @@ func (c *SetEmbedding) Run(ctx context.Context, s *Session) error {
 	if err := c.report(ctx, s, &status); err != nil {
 		return err
 	}
-	if strings.HasPrefix(status.Error, noText) {
+	// During a switch, the setting that was just stored is the next setting.
+	stored := cmp.Or(status.Next, &status.EmbeddingProgress)
+	if strings.HasPrefix(stored.Error, noText) {
 		fmt.Fprintf(s.Stderr, "warning: %s %s\n", noText, strings.Join(c.Fields, ", "))
 	}
 	return nil
