@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -25,7 +27,7 @@ type FolderImport struct {
 	Encoding string // the encoding of the files that are not Unicode; if it is empty, they are rejected
 	Prune    bool   // whether to delete the documents of the source whose files are gone
 
-	Report io.Writer // receives a line for each deleted document and each failure
+	Report io.Writer // receives notes, and a line for each deleted document and each failure
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
@@ -58,13 +60,11 @@ func (f *FolderImport) Run(ctx context.Context) (FolderResult, error) {
 	}
 	defer im.bar.clear()
 	// The documents are listed before the files, so that a concurrent import of an added file is not undone.
-	var revisions map[string]uint64
-	if f.Prune {
-		if revisions, err = im.listDocuments(ctx); err != nil {
-			return FolderResult{}, err
-		}
+	revisions, err := im.listDocuments(ctx)
+	if err != nil {
+		return FolderResult{}, err
 	}
-	files, err := listTextFiles(f.Folder, im.failToRead)
+	files, others, err := listTextFiles(f.Folder, im.failToRead)
 	if err != nil {
 		return FolderResult{}, err
 	}
@@ -72,13 +72,16 @@ func (f *FolderImport) Run(ctx context.Context) (FolderResult, error) {
 		return im.FolderResult, fmt.Errorf("found no .md or .txt file in %s, so nothing was changed; "+
 			"hidden names and links are skipped", f.Folder)
 	}
+	im.noteSkipped(others)
 	if err := im.storeAll(ctx, files); err != nil {
 		return im.FolderResult, err
 	}
 	for _, file := range files {
 		delete(revisions, file.id)
 	}
-	if len(revisions) > 0 && im.unreadable {
+	if !f.Prune {
+		im.noteGone(revisions)
+	} else if len(revisions) > 0 && im.unreadable {
 		fmt.Fprintln(im.notes, "warning: --prune has deleted nothing, because a part of the folder could not be read")
 	} else if err := im.prune(ctx, revisions); err != nil {
 		return im.FolderResult, err
@@ -149,6 +152,31 @@ func (im *folderImporter) storeAll(ctx context.Context, files []textFile) error 
 		}
 	}
 	return nil
+}
+
+// noteSkipped reports the files that are left out because of their names.
+func (im *folderImporter) noteSkipped(paths []string) {
+	const shown = 3
+	if len(paths) == 0 {
+		return
+	}
+	examples := strings.Join(paths[:min(len(paths), shown)], ", ")
+	if len(paths) > shown {
+		examples += ", ..."
+	}
+	fmt.Fprintf(im.notes, "note: skipped %s without the extension .md or .txt: %s\n",
+		results.Count(len(paths), "file"), results.Printable(examples))
+}
+
+// noteGone reports the documents that stay although their files are gone. If a part of the folder could not be read,
+// it reports nothing, because their files may be in that part.
+func (im *folderImporter) noteGone(revisions map[string]uint64) {
+	if len(revisions) == 0 || im.unreadable {
+		return
+	}
+	first := slices.Min(slices.Collect(maps.Keys(revisions)))
+	fmt.Fprintf(im.notes, "note: the folder has no file for %s of the source %q, such as %s; --prune deletes such documents\n",
+		results.Count(len(revisions), "document"), im.source, results.Printable(first))
 }
 
 // fail reports that the file, subfolder or document with this id is left as it was.

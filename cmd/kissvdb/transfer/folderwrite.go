@@ -97,7 +97,8 @@ func (im *folderImporter) compare(ctx context.Context, file fileDocument, stored
 // collision describes a document that has the id of a file, but another source.
 func collision(source any) error {
 	if name, ok := source.(string); ok {
-		return fmt.Errorf("the id is in use by a document of the source %q", name)
+		return fmt.Errorf("the id is in use by a document of the source %q; "+
+			"if this is the same folder, pass that name as --source", name)
 	}
 	return errors.New("the id is in use by a document without a source")
 }

@@ -36,12 +36,13 @@ func isTextFileID(id string) bool {
 	return (extension == ".md" || extension == ".txt") && !strings.Contains("/"+id, "/.")
 }
 
-// listTextFiles returns the regular .md and .txt files below folder. It skips hidden names and links, although folder
-// itself may be either. It passes the subfolders that cannot be read to unreadable.
-func listTextFiles(folder string, unreadable func(id string, err error)) (files []textFile, err error) {
+// listTextFiles returns the regular .md and .txt files below folder, and the relative paths of the other regular
+// files. It skips hidden names and links, although folder itself may be either. It passes the subfolders that cannot
+// be read to unreadable.
+func listTextFiles(folder string, unreadable func(id string, err error)) (files []textFile, others []string, err error) {
 	root, err := filepath.EvalSymlinks(folder)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 		if name == root {
@@ -55,10 +56,12 @@ func listTextFiles(folder string, unreadable func(id string, err error)) (files 
 			return fs.SkipDir
 		case entry.Type().IsRegular() && isTextFileID(id):
 			files = append(files, textFile{id, name})
+		case entry.Type().IsRegular() && !strings.HasPrefix(entry.Name(), "."):
+			others = append(others, id)
 		}
 		return nil
 	})
-	return files, err
+	return files, others, err
 }
 
 // read returns the text of the file, as decodeText does.

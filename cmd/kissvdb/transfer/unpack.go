@@ -138,6 +138,11 @@ func (s *source) format(named, path string, m model) (format, error) {
 			f = formatCSV
 		}
 	}
+	_, isDocuments := m.(*documents)
+	isText := isDocuments && named == "" && isTextFileID(filepath.Base(path))
+	if option, ok := errors.AsType[*OptionError](err); ok && isText {
+		option.Reason += "; to store a text as one document, import its folder"
+	}
 	if err != nil {
 		return "", err
 	}
