@@ -16,6 +16,7 @@ func TestDeploy(t *testing.T) {
 		"bad/migrations/1.sql":    {Data: []byte("\nDROP TABLE t")},
 		"stray/migrations/1.sql":  {Data: []byte("CREATE TABLE t (x)")},
 		"stray/statement/app.sql": {},
+		"sets/statements/app.sql": {Data: []byte("-- name: all\nSELECT x FROM t")},
 		"tool/1.sql":              {Data: []byte("CREATE TABLE t (x)")},
 		"tool/2.sql":              {Data: []byte("INSERT INTO t VALUES (1)")},
 		"tool/10.sql":             {Data: []byte("DELETE FROM t;\n-- +goose Down\nDROP TABLE t")},
@@ -32,6 +33,11 @@ func TestDeploy(t *testing.T) {
 		{args: []string{"deploy", dir + "/good", "--dry-run", "-o", "json"}, stdout: `{"migrations":["1.sql"],"sets":[{"set":"app","added":["all"]}],"dry_run":true}` + "\n"},
 		{args: []string{"deploy", dir + "/good"}, stdout: "migration 1.sql\nadded to set app: all\ndeployed\n"},
 		{args: []string{"deploy", dir + "/stray"}, stdout: "the database is up to date\n", stderr: "warning: " + dir + "/stray/statement/app.sql is ignored"},
+		{
+			args: []string{"deploy", dir + "/sets"}, code: exitError,
+			stderr: "kissvdb: the migration 1.sql has run, but " + dir + "/sets/migrations has no migrations: " +
+				"if they are in another tool's folder, name it with --migrations\n",
+		},
 		{args: []string{"sql", "INSERT INTO t VALUES (1)"}, stdout: "1 row changed\n"},
 		{args: []string{"deploy", "--migrations", dir + "/tool", "--allow", "3.sql"}, code: exitError, stderr: "kissvdb: --allow: 3.sql is not among"},
 		{

@@ -78,6 +78,10 @@ func (d *Directory) readHistory(ctx context.Context, tx *client.SQLTx) (map[*sou
 	if err != nil {
 		return nil, fmt.Errorf("read kissvdb_migrations: %w", err)
 	}
+	if len(history) > 0 && len(d.migrations) == 0 && !d.foreign {
+		return nil, fmt.Errorf("the migration %s has run, but %s has no migrations: "+
+			"if they are in another tool's folder, name it with --migrations", history[0].Name, d.folder)
+	}
 	files := map[string]*source{}
 	for _, file := range d.migrations {
 		files[file.name] = file
