@@ -404,3 +404,14 @@ func TestCounter(t *testing.T) {
 		})
 	}
 }
+
+// TestDrizzleCopiesAddedColumn uses what drizzle-kit generates for a table that gets a column and is rebuilt in one step.
+func TestDrizzleCopiesAddedColumn(t *testing.T) {
+	db := start(t)
+	db.deploy(files{first: "CREATE TABLE rooms (id INTEGER PRIMARY KEY)"})
+	const create = "CREATE TABLE `__new_rooms` (id INTEGER PRIMARY KEY, seats INTEGER);\n--> statement-breakpoint\n"
+	const replace = "DROP TABLE `rooms`; ALTER TABLE `__new_rooms` RENAME TO `rooms`;"
+	db.refuse(files{second: create + "INSERT INTO `__new_rooms`(\"id\", \"seats\") SELECT \"id\", \"seats\" FROM `rooms`;" + replace},
+		`2.sql:3: no such column: "seats": if the migration adds this column, remove it from both lists of the INSERT`)
+	db.refuse(files{second: `INSERT INTO rooms SELECT "seats"`}, "should this be a string literal")
+}

@@ -89,11 +89,23 @@ func locate(err error, statements []statement) error {
 		at = statements[index].at
 		numbering := syntax.RefuseStatement(index, []byte(statements[index].sql), "")
 		message = strings.TrimPrefix(message, numbering.Message)
+		message = explainAddedColumn(message, statements[index].sql)
 	}
 	if message == "" {
 		return at.wrap(err)
 	}
 	return at.wrap(refusal(message))
+}
+
+// explainAddedColumn replaces SQLite's advice on a missing column if sql is the statement with which Drizzle copies a
+// table. drizzle-kit also selects the columns that the migration adds, and SQLite's advice would store the name of such
+// a column in every row.
+func explainAddedColumn(message, sql string) string {
+	cause, advised := strings.CutSuffix(message, " - should this be a string literal in single-quotes?")
+	if !advised || !strings.Contains(sql, "INSERT INTO `__new_") {
+		return message
+	}
+	return cause + ": if the migration adds this column, remove it from both lists of the INSERT"
 }
 
 // A querier is a client or a transaction.
