@@ -26,7 +26,8 @@ var hints = map[client.Code]string{
 func hintFor(refused *client.Error) string {
 	// A node passes CALL on to SQLite unless the request has a token with statements.
 	if strings.Contains(refused.Message, `near "CALL": syntax error`) {
-		return "CALL needs a token in --api-key, which kissvdb token --sql-set SET --subject USER creates"
+		return "CALL needs a token in --api-key, which kissvdb token --sql-set SET --subject USER creates; " +
+			"a public query is called without a key"
 	}
 	return hints[refused.Code]
 }

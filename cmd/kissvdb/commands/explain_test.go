@@ -26,4 +26,7 @@ func TestExplainCallWithoutToken(t *testing.T) {
 	if got := Explain(err); !strings.Contains(got, "kissvdb token --sql-set") {
 		t.Errorf("%q does not say how to get a token", got)
 	}
+	if got := Explain(err); !strings.Contains(got, "a public query is called without a key") {
+		t.Errorf("%q does not say how to call a public query", got)
+	}
 }
