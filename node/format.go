@@ -26,11 +26,7 @@ import (
 
 // formatPollInterval is how often the members are asked for their record format, until all of them support
 // this node's format.
-const formatPollInterval = 5 * time.Second
-
-// slowPoll is the threshold for detecting a timeout: a poll of the members that takes at least this long is
-// assumed to have timed out.
-const slowPoll = 900 * time.Millisecond
+const formatPollInterval = time.Second
 
 // readyPoll is how long a readiness check waits for the members' record formats on a local network.
 const readyPoll = 500 * time.Millisecond
@@ -45,9 +41,11 @@ type formats struct {
 
 	// atFloor is set once the log has reached record.FormatFloor, so that later writes need not lock the store.
 	atFloor atomic.Bool
-	// slowAt is the last time that a poll timed out while a member was outdated. It is nil if the last poll
-	// was fast.
-	slowAt atomic.Pointer[time.Time]
+	// silence is set if a member that may be outdated has not answered the last poll. Writes then leave the polls to
+	// discover, because each of them might have to wait for a timeout.
+	silence atomic.Bool
+	// wasReady is set once raise has run to its end.
+	wasReady atomic.Bool
 }
 
 // formatRecord returns a record whose only effect is to raise the format of the log.
@@ -172,10 +170,11 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	case !guarded:
 		return 0, nil
 	}
-	if f.allSupport(ctx, record.FormatVersioned) {
+	switch f.newestSupport(ctx) {
+	case supported:
 		return record.FormatVersioned, nil
-	}
-	if f.pollsAreSlow() {
+	case unsupported:
+	case uncertain:
 		// The silent member may be upgraded and ready by now, in which case raise has committed the newest format.
 		if err := f.replica.ReadIndex(ctx); err != nil {
 			return 0, fault.From(err)
@@ -187,22 +186,24 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 
 // raise puts the newest format into the log if all members report that they understand it. A node calls raise before it
 // reports that it is ready. Unless a member is silent, all writes therefore use that format once the last upgraded member
-// is ready, even on the nodes that have stopped asking it. raise returns an error only if ctx ends before the format is
-// committed.
+// is ready, even on the nodes that have stopped asking it. Only the first report needs this, so later calls do not wait
+// for silent members. raise returns an error only if ctx ends before the format is committed.
 func (f *formats) raise(ctx context.Context) error {
-	if f.used() >= record.FormatVersioned || f.replica.Refusal() != nil {
+	if f.wasReady.Load() || f.used() >= record.FormatVersioned || f.replica.Refusal() != nil {
 		return nil
 	}
 	polling, cancel := f.replica.WithTimeout(ctx, readyPoll)
 	defer cancel()
 	members := f.members.Poll(polling)
-	if len(members) == 0 || slices.ContainsFunc(members, func(m replication.MemberStatus) bool {
-		return !m.Reachable || cluster.DecodeInfo(m.Info).Format < record.FormatVersioned
-	}) {
-		return nil
+	if len(members) > 0 && len(f.below(members, record.FormatVersioned)) == 0 {
+		_, err := f.replica.Propose(ctx, formatRecord(record.FormatVersioned))
+		// Other errors are ignored, because a cluster that refuses writes can still serve reads.
+		if err != nil && ctx.Err() != nil {
+			return ctx.Err()
+		}
 	}
-	if _, err := f.replica.Propose(ctx, formatRecord(record.FormatVersioned)); err != nil {
-		return ctx.Err() // A cluster that refuses writes can still serve reads.
+	if ctx.Err() == nil {
+		f.wasReady.Store(true)
 	}
 	return nil
 }
@@ -211,7 +212,7 @@ func (f *formats) raise(ctx context.Context) error {
 func (f *formats) next(ctx context.Context) uint64 {
 	switch used := f.used(); {
 	case used >= record.FormatVersioned:
-	case f.allSupport(ctx, record.FormatVersioned):
+	case f.newestSupport(ctx) == supported:
 		return record.FormatVersioned
 	case used < record.FormatFloor:
 		// A canceled poll says nothing about the members.
@@ -222,61 +223,91 @@ func (f *formats) next(ctx context.Context) uint64 {
 	return 0
 }
 
-// allSupport reports whether all members understand the given record format. If a recent poll timed out, it
-// returns false instead of waiting for another poll. The result can therefore be a false negative, and callers
-// must be able to fall back to an older format.
-func (f *formats) allSupport(ctx context.Context, format uint64) bool {
-	if format <= f.used() {
-		return true
+// support is what a node knows about the members' support for a record format.
+type support int
+
+const (
+	supported   support = iota // All members understand the format.
+	unsupported                // A member has just reported an older format.
+	uncertain                  // The members that may not understand the format have not answered.
+)
+
+// newestSupport finds out whether all members understand record.FormatVersioned. It does not wait for a member
+// that has not answered the last poll.
+func (f *formats) newestSupport(ctx context.Context) support {
+	if f.used() >= record.FormatVersioned {
+		return supported
 	}
-	if f.pollsAreSlow() {
-		return false
+	if f.silence.Load() {
+		return uncertain
 	}
-	names, err := f.outdated(ctx, format)
-	return err == nil && len(names) == 0
+	members, err := f.poll(ctx)
+	if err != nil {
+		return uncertain
+	}
+	outdated := f.below(members, record.FormatVersioned)
+	switch {
+	case len(outdated) == 0:
+		return supported
+	case slices.ContainsFunc(outdated, answered):
+		return unsupported
+	}
+	return uncertain
 }
 
-// pollsAreSlow reports whether a recent poll has timed out while a member was outdated.
-func (f *formats) pollsAreSlow() bool {
-	at := f.slowAt.Load()
-	return at != nil && time.Since(*at) < formatPollInterval+2*slowPoll
-}
-
-// outdated describes the members that are not known to understand format. A member that has not answered since
-// this node started counts as having record.FormatFloor.
-func (f *formats) outdated(ctx context.Context, format uint64) (names []string, err error) {
-	start := time.Now()
+// poll asks the members for their formats, and returns their status.
+func (f *formats) poll(ctx context.Context) ([]replication.MemberStatus, error) {
 	members := f.members.Poll(ctx)
-	now := time.Now()
 	for ; len(members) == 0; members = f.members.Poll(ctx) { // The list is empty just after a start.
 		if !task.Sleep(ctx, cluster.StartPollInterval) {
 			return nil, fault.New(fault.NoLeader, "this node does not know the members yet")
 		}
 	}
+	if ctx.Err() == nil { // A canceled poll says nothing about the members.
+		f.silence.Store(slices.ContainsFunc(f.below(members, record.FormatVersioned), silent))
+	}
+	return members, nil
+}
+
+func answered(m replication.MemberStatus) bool { return m.Reachable }
+
+func silent(m replication.MemberStatus) bool { return !m.Reachable }
+
+// below returns the members that are not known to understand format. A member that has not answered since
+// this node started counts as having record.FormatFloor.
+func (f *formats) below(members []replication.MemberStatus, format uint64) (found []replication.MemberStatus) {
 	for _, m := range members {
-		last, answered := f.members.LastInfo(m.ID)
-		switch {
-		case last.Format >= format:
-		case answered:
+		last, known := f.members.LastInfo(m.ID)
+		if !known {
+			last.Format = record.FormatFloor
+		}
+		if last.Format < format {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
+// outdated polls the members, and describes those that are not known to understand format.
+func (f *formats) outdated(ctx context.Context, format uint64) (names []string, err error) {
+	members, err := f.poll(ctx)
+	for _, m := range f.below(members, format) {
+		if last, known := f.members.LastInfo(m.ID); known {
 			names = append(names, m.ID+" (version "+cmp.Or(last.Version, "unknown")+")")
-		case format > record.FormatFloor:
+		} else {
 			names = append(names, m.ID+" (it cannot be reached; remove it if it is gone)")
 		}
 	}
-	if len(names) > 0 && now.Sub(start) >= slowPoll {
-		f.slowAt.Store(&now)
-	} else if format == record.Format {
-		f.slowAt.Store(nil)
-	}
-	return names, nil
+	return names, err
 }
 
-// discover polls the members until all are known to support this node's record format. Their answers are cached,
-// so formats.require succeeds even if a member goes down later.
+// discover polls the members until all are known to support this node's record format, and the log has
+// record.FormatVersioned. Their answers are cached, so formats.require succeeds even if a member goes down later.
 func (f *formats) discover(ctx context.Context) {
 	for {
 		names, err := f.outdated(ctx, record.Format)
-		if err != nil || len(names) == 0 || !task.Sleep(ctx, formatPollInterval) {
+		done := len(names) == 0 && f.used() >= record.FormatVersioned
+		if err != nil || done || !task.Sleep(ctx, formatPollInterval) {
 			return
 		}
 	}

@@ -1,17 +1,23 @@
 package cluster
 
 import (
+	"context"
 	"errors"
+	"net"
 	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // TestOlderMember checks that writes are refused until every member has reached record.FormatFloor, and that
@@ -102,24 +108,88 @@ func TestReadinessEndsUpgrade(t *testing.T) {
 	others[0].CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
 	last.Pause()
 	for _, m := range others {
-		insert(m, "1")
+		// Retry, because on a busy machine an election may interrupt the write.
+		c.WaitFor("a write on "+m.ID, func() error {
+			_, err := m.Exec(t, "INSERT INTO t VALUES (1)")
+			return err
+		})
 	}
 	last.Kill()
 	last.Resume()
+	upgrade(c, last, &format)
+	expectNewestFormat(others[1])
+	expectNewestFormat(others[0])
+}
+
+// TestRefusedPollEndsUpgrade checks that a follower writes the newest format once the last member is upgraded and
+// ready, although it cannot connect to that member, and has not applied the entry that has raised the format.
+func TestRefusedPollEndsUpgrade(t *testing.T) {
+	t.Parallel()
+	var (
+		format  atomic.Uint64
+		refused atomic.Value // the address to which n2 cannot connect
+		slow    atomic.Bool
+	)
+	format.Store(record.FormatVersioned - 1)
+	c := harness.Start(t, 3, harness.Options{
+		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(id string, h *node.Hooks) {
+			switch dial := h.Dial; id {
+			case "n2":
+				h.Machine = func(store *fsm.FSM) replication.StateMachine { return slowMachine{store, &slow} }
+				h.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+					if address == refused.Load() {
+						return nil, syscall.ECONNREFUSED
+					}
+					return dial(ctx, network, address)
+				}
+			case "n3":
+				h.Format = format.Load()
+			}
+		},
+	})
+	follower, last := c.Members()[1], c.Members()[2]
+	transferLeadership(c, "n1")
+	follower.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	refused.Store(last.Config.PeerAddress)
+	last.Kill()
+	slow.Store(true)
+	upgrade(c, last, &format)
+	expectNewestFormat(follower)
+	slow.Store(false)
+}
+
+// slowMachine applies each entry late while slow is true.
+type slowMachine struct {
+	*fsm.FSM
+	slow *atomic.Bool
+}
+
+func (m slowMachine) Apply(index, term uint64, entry []byte) ([][]byte, error) {
+	if m.slow.Load() {
+		time.Sleep(300 * time.Millisecond)
+	}
+	return m.FSM.Apply(index, term, entry)
+}
+
+// upgrade starts a stopped member with the newest format, and waits until it is ready.
+func upgrade(c *harness.Cluster, m *harness.Member, format *atomic.Uint64) {
 	format.Store(record.Format)
-	last.Restart()
-	c.WaitFor("the last member to be ready", func() error {
-		if ready, why := last.Ready(c.Context()); !ready {
+	m.Restart()
+	c.WaitFor(m.ID+" to be ready", func() error {
+		if ready, why := m.Ready(c.Context()); !ready {
 			return errors.New(why)
 		}
 		return nil
 	})
-	// Only record.FormatLargeResults lets a write return this many rows.
-	const large = "INSERT INTO t SELECT value FROM generate_series(1, 20000) RETURNING a"
-	for _, m := range []*harness.Member{others[1], others[0]} {
-		if _, err := m.Exec(t, large); err != nil {
-			t.Errorf("%s: %v", m.ID, err)
-		}
+}
+
+// expectNewestFormat sends a write that returns so many rows that it needs record.FormatLargeResults.
+func expectNewestFormat(m *harness.Member) {
+	t := m.T()
+	t.Helper()
+	if _, err := m.Exec(t, "INSERT INTO t SELECT value FROM generate_series(1, 20000) RETURNING a"); err != nil {
+		t.Errorf("%s: %v", m.ID, err)
 	}
 }
 
