@@ -18,6 +18,9 @@ type event struct{ Action, Package, Test, Output string }
 // noMatch is what a test binary prints if -run selects nothing, even if it selects the parent of a missing subtest.
 const noMatch = "testing: warning: no tests to run\n"
 
+// repeatedMessages is how many messages of a failed test are repeated at the end of the report.
+const repeatedMessages = 3
+
 // A report follows one run of go test.
 type report struct {
 	out     io.Writer
@@ -91,6 +94,9 @@ func (r *report) endTest(e event, p *progress) {
 	switch e.Action {
 	case "fail":
 		r.print(output)
+		// A long log may follow the cause, and continuous integration often shows only the last lines.
+		first := messages(output)
+		r.problemf("%s has failed: %s", e.Test, strings.Join(first[:min(len(first), repeatedMessages)], "; "))
 	case "skip":
 		r.judgeSkip(e, skipMessage(output))
 	}
@@ -108,15 +114,23 @@ func (r *report) judgeSkip(e event, message string) {
 	}
 }
 
-// skipMessage returns the first line of the last message that a test has logged, without the position in the source.
-func skipMessage(output []string) string {
-	var message string
+// messages returns the first line of each message that a test has logged, which begins with a position in the source.
+func messages(output []string) (found []string) {
 	for _, line := range output {
-		if position, text, ok := strings.Cut(line, ": "); ok && strings.Contains(position, ".go:") {
-			message = strings.TrimSpace(text)
+		if position, _, ok := strings.Cut(line, ": "); ok && strings.Contains(position, ".go:") {
+			found = append(found, strings.TrimSpace(line))
 		}
 	}
-	return cmp.Or(message, "no reason given")
+	return found
+}
+
+// skipMessage returns the first line of the last message that a test has logged, without the position in the source.
+func skipMessage(output []string) string {
+	var text string
+	for _, message := range messages(output) {
+		_, text, _ = strings.Cut(message, ": ")
+	}
+	return cmp.Or(text, "no reason given")
 }
 
 func (r *report) endPackage(e event, p *progress) {

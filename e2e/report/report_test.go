@@ -34,7 +34,7 @@ func TestReport(t *testing.T) {
 	runs := map[string][]byte{}
 	for _, c := range []struct{ run, script, printed, problem string }{
 		{run: "Passes", printed: "ok  \t"},
-		{run: "Fails", printed: "wrong result", problem: "has failed"},
+		{run: "Fails", printed: "wrong result", problem: "TestFails has failed: sample_test.go:6: wrong result"},
 		{run: "Panics", printed: "out of order", problem: "has failed"},
 		{run: "Nothing", problem: "no test of"},
 		{run: "Parent/nothing", problem: "no test of"},
