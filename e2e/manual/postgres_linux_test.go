@@ -7,10 +7,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/postgres"
 )
 
 var postgresDir = flag.String("postgres", "", "the directory of PostgreSQL's programs; empty = skip TestMoveFromPostgres")
@@ -159,30 +159,8 @@ func (w *walkthrough) psql(sql string) []byte {
 // startPostgres starts a server that listens only on a Unix socket, and returns the socket's directory. Its defaults
 // for the encoding, dates and time zone differ from the settings in the manual.
 func startPostgres(t *testing.T) string {
-	// PostgreSQL refuses to run as root, and another user cannot enter t.TempDir.
-	dir, err := os.MkdirTemp("", "kissvdb-postgres-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	var user *syscall.Credential
-	if os.Getuid() == 0 {
-		const nobody = 65534
-		user = &syscall.Credential{Uid: nobody, Gid: nobody}
-		if err := os.Chown(dir, nobody, nobody); err != nil {
-			t.Fatal(err)
-		}
-	}
-	control := func(args ...string) {
-		cmd := exec.Command(filepath.Join(*postgresDir, "pg_ctl"), append(args, "-D", "data")...)
-		cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Credential: user}
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("pg_ctl %s: %v\n%s", args, err, out)
-		}
-	}
-	control("init", "-o", "--username=postgres --auth=trust --encoding=UTF8 --no-locale --no-sync")
-	control("start", "-l", "log", "-o",
-		"-k "+dir+" --listen_addresses= --client_encoding=LATIN1 --DateStyle=German --TimeZone=Asia/Kolkata")
-	t.Cleanup(func() { control("stop", "-m", "immediate") })
-	return dir
+	home := postgres.NewHome(t, *postgresDir)
+	home.Init("data")
+	home.Start("data", "--listen_addresses= --client_encoding=LATIN1 --DateStyle=German --TimeZone=Asia/Kolkata")
+	return home.Dir
 }
