@@ -123,7 +123,7 @@ class Call:
         self._statement_timeout = request.statement_timeout(options.statement_timeout)
         # `deadline` limits only the retries. An attempt in flight may run until `_last_deadline`.
         self._last_deadline = self.deadline + TIMEOUTS_PER_CALL * self._statement_timeout
-        self._key = options.key or new_key(core.skew)
+        self._key = options.key or (new_key(core.skew) if request.kind is Kind.WRITE else "")
         self._user = user or options.user()
         self._credential = ""  # the API key or token that every attempt sends, until it is refused
         self._refusals = 0  # the number of consecutive responses that have refused a credential
@@ -254,9 +254,7 @@ class Call:
         probed = None if self.options.only else e
         deadline = self._last_deadline if self._statement_timeout else self.deadline
         self._watchdog = Watchdog(self.core, probed, deadline, interval, local=self.local)
-        request, headers = self._with_consistency(), self._attempt_headers(e)
-        if self._credential:
-            request = replace(request, credential=self._credential)
+        request, headers = self._attempt_request(), self._attempt_headers(e)
         response = await self.core.open(e, request, headers, self._watchdog)
         try:
             await self.check(e, response)
@@ -330,15 +328,15 @@ class Call:
         body = json.dumps({"error": "not_found", "message": f"{what} not found"})
         return response_error(404, self._headers, body.encode())
 
-    def _with_consistency(self) -> Request:
-        """Return the request with the consistency parameters of a read."""
+    def _attempt_request(self) -> Request:
+        """Return the request with the credential, and with the consistency parameters of a read."""
         r, linearizable = self.request, self.options.consistency == "linearizable"
-        if r.kind is not Kind.READ or not linearizable and not self.options.required_offset():
-            return r
-        query = {"wait_ms": str(STALE_WAIT_MS), **r.query}
-        if linearizable:
-            query["consistency"] = "linearizable"
-        return replace(r, query=query)
+        query = r.query
+        if r.kind is Kind.READ and (linearizable or self.options.required_offset()):
+            query = {"wait_ms": str(STALE_WAIT_MS), **query}
+            if linearizable:
+                query["consistency"] = "linearizable"
+        return r.for_attempt(query, self._credential)
 
     def _attempt_headers(self, e: Endpoint) -> Dict[str, str]:
         headers = self.request.sql.headers(self.attempts) if self.request.sql else {}

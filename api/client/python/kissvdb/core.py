@@ -9,7 +9,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from typing import Dict, List, Mapping, Optional, Set, Tuple
-from urllib.parse import urlencode
 from weakref import WeakSet
 
 from .budget import RetryBudget
@@ -18,7 +17,7 @@ from .http import Address, Connection, Response, UnexpectedEOF
 from .latency import PINGS_PER_ROUND, UNANSWERED
 from .nodes import Destination, Endpoint, Nodes, is_stale
 from .process import CannotStart, ForkSafe
-from .request import Kind, Request, as_text, query_values
+from .request import Kind, Request, as_text
 from .strays import Strays
 from .transport import Net, Signal
 
@@ -224,8 +223,7 @@ class Core(ForkSafe):
             sent = True  # The node had closed the idle connection. Retry on a new connection.
 
     def _encode(self, e: Endpoint, r: Request, headers: Mapping[str, str]) -> bytes:
-        target = e.path + r.path + ("?" + urlencode(query_values(r.query)) if r.query else "")
-        lines = [f"{as_text(r.method)} {target} HTTP/1.1", f"Host: {e.authority}"]
+        lines = [f"{as_text(r.method)} {e.path}{r.target()} HTTP/1.1", f"Host: {e.authority}"]
         if r.credential:
             lines.append(f"Authorization: Bearer {as_text(r.credential)}")
         if r.strict:
@@ -235,7 +233,8 @@ class Core(ForkSafe):
         if r.body is not None or r.method != "GET":
             lines.append(f"Content-Length: {len(r.body or b'')}")
         lines += [f"{name}: {as_text(value)}" for name, value in {**r.headers, **headers}.items()]
-        if any("\r" in line or "\n" in line for line in lines):
+        content = "".join(lines)
+        if "\r" in content or "\n" in content:
             raise ValueError("an API key or idempotency key contains a line end")
         return ("\r\n".join(lines) + "\r\n\r\n").encode() + (r.body or b"")
 

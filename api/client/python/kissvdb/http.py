@@ -5,6 +5,7 @@ The standard library has no HTTP client for asyncio, so both clients use this on
 
 from __future__ import annotations
 
+import re
 import time
 from contextlib import suppress
 from functools import partial
@@ -13,6 +14,7 @@ from typing import (
     Awaitable,
     Callable,
     Dict,
+    List,
     Optional,
     Protocol,
     Tuple,
@@ -26,6 +28,8 @@ T = TypeVar("T")
 
 SEND_SIZE = 1 << 18
 MAX_HEAD = 1 << 18
+VERSION = b"HTTP/1."  # the beginning of every response
+HEAD_END = re.compile(b"\n\r?\n")
 
 Address = Tuple[str, int, bool]  # host, port, encrypted
 
@@ -132,18 +136,24 @@ class Connection:
                 sent = await self._watched(partial(self.transport.send, rest[:SEND_SIZE]))
                 rest = rest[sent:]
         while True:
-            version, _, status = (await self.line()).decode("latin-1").partition(" ")
-            if not version.startswith("HTTP/1."):
-                raise ConnectionError("the answer is not HTTP")
+            status_line, *fields = await self._head()
+            status = status_line.partition(" ")[2]
             headers: Dict[str, str] = {}
-            while True:
-                line = (await self.line()).decode("latin-1")
-                if not line:
-                    break
+            for line in fields:
                 name, _, value = line.partition(":")
                 headers[name.lower()] = value.strip()
             if not status.startswith("1"):  # skip informational responses
                 return Response(self, number(status[:3]), headers)
+
+    async def _head(self) -> List[str]:
+        """Return the status line and the header lines of the next response."""
+        while VERSION.startswith(self._buffer[: len(VERSION)]):
+            if end := HEAD_END.search(self._buffer):
+                lines = self._buffer[: end.start()].decode("latin-1").split("\n")
+                del self._buffer[: end.end()]
+                return lines
+            await self._extend_buffer()
+        raise ConnectionError("the answer is not HTTP")
 
     async def line(self) -> bytes:
         """Return the next line without its terminator."""
@@ -153,9 +163,12 @@ class Connection:
                 line = bytes(self._buffer[:end])
                 del self._buffer[: end + 1]
                 return line.rstrip(b"\r")
-            if len(self._buffer) > MAX_HEAD:
-                raise ConnectionError("the head of the answer is too long")
-            self._buffer += await self._receive()
+            await self._extend_buffer()
+
+    async def _extend_buffer(self) -> None:
+        if len(self._buffer) > MAX_HEAD:
+            raise ConnectionError("the head of the answer is too long")
+        self._buffer += await self._receive()
 
     async def take(self, limit: int) -> bytes:
         """Return the next bytes: at least one, and at most `limit`."""

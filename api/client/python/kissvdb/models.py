@@ -24,6 +24,7 @@ from typing import (
     Sequence,
     Tuple,
     Union,
+    cast,
 )
 from uuid import UUID, uuid4
 
@@ -355,7 +356,9 @@ def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
 
 def encode_vector(vector: Iterable[Any]) -> str:
     """Return a vector in base64, which is exact and takes a third of the space."""
-    values = array("f", vector)
+    # Iterating over an array of NumPy or PyTorch is much slower than converting it to a list.
+    is_array = getattr(vector, "ndim", 0) == 1 and hasattr(vector, "tolist")
+    values = array("f", cast(Any, vector).tolist() if is_array else vector)
     if sys.byteorder == "big":
         values.byteswap()
     return b64encode(values.tobytes()).decode()

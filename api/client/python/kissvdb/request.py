@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from dataclasses import dataclass, field
 from enum import Enum
@@ -18,6 +19,7 @@ MAX_STATEMENT_TIMEOUT = 7 * 24 * 3600.0
 # How long the nodes let a transaction last, unless it was begun with a statement timeout.
 TRANSACTION_LIFETIME = 300.0
 _RUNS_SQL = {"/v1/sql/exec", "/v1/sql/query", "/v1/sql/commit", "/v1/sql/redo"}
+_UNRESERVED = re.compile(r"[A-Za-z0-9_.~-]*")
 
 
 class Kind(Enum):
@@ -60,9 +62,12 @@ class SQLCall:
         return time.monotonic() - self.began >= self.busy_timeout * 7 / 8
 
 
-@dataclass(frozen=True)
+@dataclass
 class Request:
-    """An operation in HTTP form. It is the same for all attempts."""
+    """An operation in HTTP form. It is the same for all attempts, and must not be changed.
+
+    The class is not frozen, because a frozen instance takes several times as long to create.
+    """
 
     method: str
     path: str  #: the URL-escaped path
@@ -80,6 +85,17 @@ class Request:
     #: If set, the call may be combined with other calls. The value is the key of a read, or the
     #: transaction operation of a write without its body.
     shares: Union[str, Mapping[str, Any], None] = None
+
+    def for_attempt(self, query: Mapping[str, str], credential: str) -> Request:
+        """Return a copy with another query and credential, in less time than `replace` takes."""
+        fields: Dict[str, Any] = {**vars(self), "query": query, "credential": credential}
+        return Request(**fields)
+
+    def target(self) -> str:
+        """Return the path with the query string."""
+        query = query_values(self.query)
+        pairs = [f"{escape(str(name))}={escape(text)}" for name, text in query.items()]
+        return f"{self.path}?{'&'.join(pairs)}" if pairs else self.path
 
     def has_sql_call(self) -> bool:
         """Report whether a statement is a CALL. Parsing the request covers `Client.call` too."""
@@ -146,6 +162,8 @@ def as_name(value: Any) -> Any:
 
     Other types stay as they are, so that a node can say which item of a batch is wrong.
     """
+    if isinstance(value, str):
+        return value
     stands_for_text = isinstance(value, (Integral, UUID)) and not isinstance(value, bool)
     return as_text(value) if stands_for_text else value
 
@@ -170,6 +188,9 @@ def path(*segments: Name) -> str:
         if not name:
             raise InvalidRequest("invalid_argument", "a key, an id or a collection is empty")
     # Dot segments have a special meaning, so their dots are escaped.
-    return "/v1/" + "/".join(
-        quote(n, safe="") if n.strip(".") else n.replace(".", "%2E") for n in names
-    )
+    return "/v1/" + "/".join([escape(n) if n.strip(".") else n.replace(".", "%2E") for n in names])
+
+
+def escape(text: str) -> str:
+    """Escape a part of a URL. Most parts need no change, which `quote` is slow to find out."""
+    return text if _UNRESERVED.fullmatch(text) else quote(text, safe="")
