@@ -80,15 +80,12 @@ func splitUnquoted(s string, separator byte) iter.Seq[string] {
 	}
 }
 
-// acceptsNDJSON reports whether a client prefers rows as a stream of lines to one JSON object. A tie selects the lines,
-// but only if the client names their type.
+// acceptsNDJSON reports whether a client wants rows as a stream of lines. The client must name that type, and must not
+// prefer one JSON object.
 func acceptsNDJSON(header http.Header) bool {
 	lines := acceptanceOf(header, ndjsonType[0])
-	if lines.weight == 0 {
-		return false
-	}
 	object := acceptanceOf(header, jsonType[0])
-	return lines.weight > object.weight || lines.weight == object.weight && lines.named
+	return lines.named && lines.weight > 0 && lines.weight >= object.weight
 }
 
 // prefersJSONToHTML reports whether a client would rather have JSON or NDJSON than a page. A tie selects the page,

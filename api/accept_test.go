@@ -10,12 +10,15 @@ func TestAcceptsNDJSON(t *testing.T) {
 	t.Parallel()
 	// A line break separates two headers.
 	for accept, want := range map[string]bool{
-		"":                                  false,
-		"*/*":                               false,
-		"application/*":                     false,
-		"text/html":                         false,
-		"application/json, text/plain, */*": false,
-		"text/html, *; q=.2, */*; q=.2":     false,
+		"":                                      false,
+		"*/*":                                   false,
+		"application/*":                         false,
+		"text/html":                             false,
+		"application/json, text/plain, */*":     false,
+		"text/html, *; q=.2, */*; q=.2":         false,
+		"application/json;q=0.9, */*":           false,
+		"application/json;q=0.5, application/*": false,
+		"application/json;q=0, */*":             false,
 
 		"application/x-ndjson":                               true,
 		"Application/X-NDJSON; charset=utf-8":                true,
@@ -25,7 +28,6 @@ func TestAcceptsNDJSON(t *testing.T) {
 		"application/json\napplication/x-ndjson":             true,
 		"application/json;q=0.5, application/x-ndjson;q=0.5": true,
 		"application/json;q=0.5, application/x-ndjson":       true,
-		"application/json;q=0, */*":                          true,
 		"application/x-ndjson;q=0.5, application/*;q=0, */*": true,
 		"application/x-ndjson;q=0, application/x-ndjson":     true,
 

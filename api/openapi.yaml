@@ -2278,7 +2278,7 @@ paths:
 
         With `Accept: application/x-ndjson`, the answer is not limited: the first line has `columns` and `types`, and each further line is
         a row. If an error occurs, it is the last line, an object with `error`. Within a `transaction`, such an answer is
-        limited to 64 MiB. The weights in `Accept` decide between the two types, and a tie selects NDJSON if the header names it. Generated
+        limited to 64 MiB. The weights in `Accept` decide between the two types, and a tie selects NDJSON, but a wildcard never does. Generated
         clients accept all types that a response lists, so the response below lists only JSON.
 
         An NDJSON query fails with `overloaded` if 4 GiB are written to the database
