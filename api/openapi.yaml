@@ -2780,7 +2780,8 @@ paths:
         write of the group, even if a later write caused it.
 
         `PRAGMA foreign_keys=OFF` also keeps `DROP TABLE` from changing child rows on the credential's other streams, for
-        an hour or until an `ON` that follows the drop of a parent. The cluster remembers it in a key that begins with
+        an hour or until an `ON` that follows the drop of a parent. Its own stream's `ON` also ends it if no table was copied
+        or dropped, and no other stream has sent `OFF`. The cluster remembers it in a key that begins with
         `_kissvdb.libsql:`, unless the credential only reads or the same request turns it on again. If that key cannot be
         written, the whole request fails and its stream is closed. The status is 504 if statements may have taken effect.
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"math"
+	"math/rand/v2"
 
 	"github.com/go-json-experiment/json"
 
@@ -29,14 +31,25 @@ const (
 // Nodes refuse a baton with an unknown member, so an added member would break streams during an upgrade.
 type state struct {
 	// Requests counts the requests of the stream, so that the encoded state (the baton) differs from one
-	// response to the next.
+	// response to the next. Its upper half holds the stream's id.
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
-	// LacksRowID is true if none of the statements behind Tx.SetsChanges is an INSERT. It is also true after the
-	// transaction of a write has ended, because nodes of version 0.8 refuse the counters only if it is set.
-	LacksRowID bool        `json:"counters_lost,omitzero"`
-	Tx         transaction `json:"tx,omitzero"`
+	// CountersLost is true if the transaction of the stream's last write has ended. It is false if that transaction is
+	// open but has no INSERT, and otherwise nil. Nodes of version 0.8 refuse the counters if it is true, and turn false
+	// into nil.
+	CountersLost *bool       `json:"counters_lost,omitzero"`
+	Tx           transaction `json:"tx,omitzero"`
+}
+
+// id returns the number by which a reminder knows the stream, or 0 if the stream has none.
+func (st *state) id() uint32 { return uint32(st.Requests >> 32) }
+
+// assignID gives the stream an id, unless it has one.
+func (st *state) assignID() {
+	if st.id() == 0 {
+		st.Requests |= (1 + rand.Uint64N(math.MaxInt32)) << 32
+	}
 }
 
 // transaction describes the transaction that is open from the client's point of view.
@@ -48,8 +61,8 @@ type transaction struct {
 	After record.SQLPosition `json:"after,omitzero"`
 	// Failed is true if the last statement has failed, which may have ended the transaction.
 	Failed bool `json:"failed,omitzero"`
-	// SetsChanges is true once an INSERT, UPDATE or DELETE has succeeded.
-	SetsChanges bool `json:"wrote,omitzero"`
+	// Wrote is true once a write has succeeded.
+	Wrote bool `json:"wrote,omitzero"`
 	// ForeignKeysOff is true if PRAGMA foreign_keys=OFF is in effect in the transaction.
 	ForeignKeysOff bool `json:"foreign_keys_off,omitzero"`
 	// Savepoints lists the open savepoints, but only if the transaction was begun by a SAVEPOINT statement.

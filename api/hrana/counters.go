@@ -7,27 +7,39 @@ import (
 
 // The nodes keep the values of last_insert_rowid() and changes() only until the end of the transaction that has set
 // them, and begin each transaction with zeros. A stream cannot tell whether such a zero is right, because
-// @libsql/client presents a new stream for each call as one connection. So a statement may read a counter only after a
-// statement of its own transaction has set it.
+// @libsql/client presents a new stream for each call as one connection. So a statement may read a counter only if it
+// asks about its own transaction.
 
-var errCounters = refuse("last_insert_rowid() needs an earlier INSERT in its own transaction, and changes() an " +
-	"earlier INSERT, UPDATE or DELETE: use a transaction, RETURNING, or the result of the write")
+var errCounters = refuse("last_insert_rowid() needs an earlier INSERT in its own transaction, changes() an earlier " +
+	"write, and total_changes() a transaction: use a transaction, RETURNING, or the result of the write")
 
-// counters returns the counters that the open transaction has set.
+// afterWrite holds the counters that may be read after any write of the same transaction.
+const afterWrite = syntax.Changes | syntax.TotalChanges
+
+// counters returns the counters that the next statement may read.
 func (st *state) counters() syntax.Counters {
 	switch {
-	case !st.Tx.SetsChanges:
-		return 0
-	case st.LacksRowID:
-		return syntax.Changes
+	case st.Tx.Wrote && st.CountersLost == nil:
+		return afterWrite | syntax.LastInsertRowID
+	case st.Tx.Wrote:
+		return afterWrite
+	case st.Tx.ID != "" && st.CountersLost == nil:
+		return syntax.TotalChanges // A program subtracts this value from a later one.
 	}
-	return syntax.Changes | syntax.LastInsertRowID
+	return 0
 }
 
 // noteCounters records the counters that are set after a write. Outside a transaction, none of them lasts.
 func (st *state) noteCounters(set syntax.Counters) {
-	st.Tx.SetsChanges = st.Tx.ID != "" && set != 0
-	st.LacksRowID = !st.Tx.SetsChanges || set&syntax.LastInsertRowID == 0
+	st.Tx.Wrote = st.Tx.ID != ""
+	switch {
+	case !st.Tx.Wrote:
+		st.CountersLost = new(true)
+	case set&syntax.LastInsertRowID == 0:
+		st.CountersLost = new(false)
+	default:
+		st.CountersLost = nil
+	}
 }
 
 // checkCounters returns the counters that are set after the statements have run in one transaction. It fails if one of
@@ -35,10 +47,14 @@ func (st *state) noteCounters(set syntax.Counters) {
 func (st *state) checkCounters(statements ...*statement) (syntax.Counters, error) {
 	set := st.counters()
 	for i, next := range statements {
-		if next.Reads&^set != 0 {
+		reads := next.Reads
+		if next.Verb == syntax.VerbRead && reads&syntax.Changes != 0 {
+			reads &^= syntax.LastInsertRowID // A query of both counters asks about the last write, whatever its kind.
+		}
+		if reads&^set != 0 {
 			return 0, fault.InOperation(errCounters, i)
 		}
-		set |= next.Sets
+		set |= afterWrite | next.Sets
 	}
 	return set, nil
 }

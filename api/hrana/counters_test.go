@@ -12,7 +12,8 @@ func TestCountersOfEarlierTransactions(t *testing.T) {
 	c := connect(t)
 	c.must("INSERT INTO t VALUES (7, 'a')", "CREATE VIEW last AS SELECT last_insert_rowid()")
 	for _, sql := range []string{
-		insertRowID, "SELECT last_insert_rowid()", "SELECT changes()", "VALUES (total_changes())",
+		insertRowID, "SELECT last_insert_rowid()", "SELECT changes()", "SELECT changes(), last_insert_rowid()",
+		"INSERT INTO t VALUES (30, 'c'), (31, last_insert_rowid())", // With a trigger, all rows are evaluated first.
 		`SELECT "LAST_INSERT_ROWID" ( )`, "SELECT [changes](*)", "WITH a AS (SELECT changes()) SELECT * FROM a",
 		"CREATE TABLE copy AS SELECT last_insert_rowid()", "INSERT INTO t (v) VALUES ('b') RETURNING changes()",
 		"UPDATE t SET v = 'b' RETURNING last_insert_rowid()",
@@ -22,6 +23,8 @@ func TestCountersOfEarlierTransactions(t *testing.T) {
 		c.another().want(sql, "SQLITE_ERROR")
 		c.another().wantBatch(atomic(sql), "|SQLITE_ERROR|-|")
 	}
+	c.another().want("VALUES (total_changes())", "SQLITE_ERROR")
+	c.wantBatch(atomic("VALUES (total_changes())"), "|SQLITE_ERROR|-|")
 	c.must("BEGIN", "INSERT INTO t VALUES (8, 'b')", "COMMIT")
 	c.want("SELECT changes()", "SQLITE_ERROR")
 	c.want("SELECT 'changes()', v AS changes FROM t ORDER BY id", "changes() a changes() b")
@@ -29,10 +32,15 @@ func TestCountersOfEarlierTransactions(t *testing.T) {
 
 func TestCountersInTransaction(t *testing.T) {
 	c := connect(t)
-	c.must("INSERT INTO t VALUES (7, 'a')", "BEGIN", "CREATE TABLE u (n)")
+	c.must("INSERT INTO t VALUES (7, 'a')", "BEGIN")
 	c.want("SELECT changes()", "SQLITE_ERROR")
+	c.must("CREATE TABLE u (n)")
+	c.want("SELECT changes()", "0")
 	c.must("UPDATE t SET v = 'b'")
 	c.want("SELECT changes()", "1")
+	c.want("SELECT changes(), last_insert_rowid()", "1 0")
+	c.want("SELECT last_insert_rowid()", "SQLITE_ERROR")
+	c.want("INSERT INTO u VALUES (changes() + last_insert_rowid())", "SQLITE_ERROR")
 	c.want(insertRowID, "SQLITE_ERROR")
 	c.must("WITH a AS (SELECT 20) INSERT INTO t SELECT *, 'c' FROM a", "DELETE FROM u", insertRowID, "COMMIT")
 	c.want("SELECT v FROM t ORDER BY id", "b c 20")
@@ -46,6 +54,22 @@ func TestCountersInBatch(t *testing.T) {
 	c.wantBatch(chain("UPDATE t SET v = 'd' WHERE id = 7", insertRowID), "|SQLITE_ERROR")
 	c.wantBatch(atomic("DELETE FROM t", insertRowID), "||SQLITE_ERROR|-|")
 	c.want("SELECT v FROM t ORDER BY id", "d b 8 c 20")
+}
+
+func TestTotalChangesAsBaseline(t *testing.T) {
+	c := connect(t)
+	c.another().must("INSERT INTO t VALUES (7, 'a'), (8, 'b')")
+	c.wantBatch(atomic("SELECT total_changes()", "DELETE FROM t", "SELECT total_changes()"), "|0||2||-")
+}
+
+// A node of version 0.8 refuses changes() if counters_lost is true, and does not know which writes have inserted rows.
+func TestBatonKeepsCountersOfTransaction(t *testing.T) {
+	c := connect(t)
+	c.must("INSERT INTO t VALUES (7, 'a')", "BEGIN", "UPDATE t SET v = 'b'")
+	baton, err := base64.RawURLEncoding.DecodeString(*c.baton)
+	if err != nil || strings.Contains(string(baton), `"counters_lost":true`) {
+		t.Errorf("the baton is %s: %v", baton, err)
+	}
 }
 
 // A node of version 0.8 answers last_insert_rowid() with 0 unless the baton has the member counters_lost.

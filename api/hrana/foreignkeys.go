@@ -72,17 +72,21 @@ func (s *stream) remember(ctx context.Context) error {
 		return err
 	}
 	now, err := s.db.schema(ctx, s.Tx.ID)
-	if s.noteOutcome(err) == nil {
-		s.memory.turnOff(now, s.Tx.ID != "")
+	if s.noteOutcome(err) != nil {
+		return err
 	}
-	return err
+	if !s.endsWithClose {
+		s.assignID()
+	}
+	s.memory.turnOff(now, s.id(), s.Tx.ID != "")
+	return nil
 }
 
 func (s *stream) forget(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxReminderWait)
 	defer cancel()
 	if s.memory.load(ctx, &s.db) == nil {
-		s.memory.turnOn(s.Tx.ID != "")
+		s.memory.turnOn(s.id(), s.Tx.ID != "")
 	}
 }
 
@@ -163,37 +167,35 @@ func (s *stream) runsAlone(st *statement) bool {
 
 // execProtected is like exec, but applies the credential's reminder to the drops in group. A statement for which
 // runsAlone is true must be the only one.
-func (s *stream) execProtected(ctx context.Context, group []*statement) (results []record.SQLResult, err error) {
+func (s *stream) execProtected(ctx context.Context, group []*statement) ([]record.SQLResult, error) {
+	switch first := group[0]; {
+	case first.drops == nil || s.memory.current == nil || len(group) > 1:
+	case s.Tx.ID == "":
+		return s.dropAndCommit(ctx, first)
+	case !s.keysAreOff():
+		return s.dropInTransaction(ctx, first)
+	}
 	texts := make([]record.SQLStatement, len(group))
-	var dropped tableSet
 	for i, st := range group {
 		texts[i] = st.SQLStatement
-		dropped = append(dropped, st.drops...)
 	}
-	slices.Sort(dropped)
-	switch {
-	case dropped == nil || s.memory.current == nil:
-		return s.exec(ctx, texts...)
-	case s.Tx.ID == "" && len(group) == 1:
-		return s.dropAndCommit(ctx, group[0])
-	case s.keysAreOff():
-		results, err = s.exec(ctx, texts...)
-	default:
-		results, err = s.dropInTransaction(ctx, group[0])
-	}
-	if err != nil {
-		return nil, err
-	}
-	// The drops have succeeded even if this query fails. The reminder then stays unused.
-	if now, err := s.db.schema(ctx, s.Tx.ID); s.noteOutcome(err) == nil {
-		s.memory.noteDrops(dropped, now)
-	}
-	return results, nil
+	return s.exec(ctx, texts...)
 }
 
-// dropInTransaction runs a drop with foreign keys off. The commit is refused if the children then still lack their
-// parent. The pragmas are steps of their own, because a step that changes the setting and fails ends the transaction.
+// dropInTransaction runs a drop with foreign keys off if a table refers to the dropped one. The commit then checks all
+// foreign keys. The pragmas are steps of their own, because a step that changes the setting and fails ends the transaction.
 func (s *stream) dropInTransaction(ctx context.Context, drop *statement) ([]record.SQLResult, error) {
+	// This pragma only takes the write lock, so that no other writer can invalidate the read of the schema.
+	if _, err := s.exec(ctx, foreignKeysOn); err != nil {
+		return nil, err
+	}
+	now, err := s.db.schema(ctx, s.Tx.ID)
+	if s.noteOutcome(err) != nil {
+		return nil, err
+	}
+	if !drop.drops.overlaps(now.parents) && !drop.drops.overlaps(now.recursive) {
+		return s.exec(ctx, drop.SQLStatement)
+	}
 	if err := s.switchKeys(ctx, foreignKeysOff, false); err != nil {
 		return nil, err
 	}
@@ -222,15 +224,12 @@ func (s *stream) dropAndCommit(ctx context.Context, drop *statement) ([]record.S
 	switch f, refused := refusal(err); {
 	case refused && f.SQLiteCode == violation:
 		advised := *f
-		advised.Message += ": after PRAGMA foreign_keys=OFF, create and fill a table's replacement before you drop it; " +
-			"to drop it for good, first drop or delete what refers to it"
+		advised.Message += ": after PRAGMA foreign_keys=OFF, create a table's replacement and fill it with INSERT ... SELECT " +
+			"before you drop it; to drop it for good, first drop or delete what refers to it"
 		return nil, &advised
 	case refused && !isParent:
 		// The check of all foreign keys may have failed for reasons that do not concern this table.
-		results, err = s.dropUnlessParent(ctx, drop, err)
-	}
-	if err == nil {
-		s.memory.noteDrops(drop.drops, now)
+		return s.dropUnlessParent(ctx, drop, err)
 	}
 	return results, err
 }

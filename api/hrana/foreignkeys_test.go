@@ -25,6 +25,10 @@ const (
 	children = "SELECT count(id) FROM child"
 )
 
+// notes rebuilds a table that is not a parent.
+const notes = `CREATE TABLE new_notes (a); INSERT INTO new_notes SELECT * FROM notes; DROP TABLE notes;
+	ALTER TABLE new_notes RENAME TO notes;`
+
 func split(script string) []string { return strings.Split(strings.TrimSuffix(script, ";"), ";") }
 
 func sequence(script string) object { return object{"type": "sequence", "sql": script} }
@@ -35,6 +39,7 @@ func (c *conn) family(t *testing.T, action string) *conn {
 	c = c.another()
 	c.t, c.Principal = t, []byte(t.Name())
 	c.want(sequence(`DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS new; DROP TABLE IF EXISTS old; DROP TABLE IF EXISTS t;
+		DROP TABLE IF EXISTS notes; CREATE TABLE notes (a); INSERT INTO notes VALUES (1);
 		CREATE TABLE t (id INTEGER PRIMARY KEY, v); CREATE TABLE child (id REFERENCES t ON DELETE `+action+`);
 		INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1)`), "")
 	return c
@@ -62,21 +67,30 @@ func (c *conn) wantRemembered(want bool) {
 func TestRebuildKeepsChildren(t *testing.T) {
 	t.Parallel()
 	ways := map[string]func(c *conn){
-		"streams":     func(c *conn) { c.apart(off + rebuild) },
-		"twice":       func(c *conn) { c.apart(off + rebuild + rebuild) },
-		"one stream":  func(c *conn) { c.must(split(off + rebuild)...) },
-		"sequence":    func(c *conn) { c.apart(off); c.want(sequence(rebuild), "") },
-		"cut":         func(c *conn) { c.want(sequence(off+create+drop), ""); c.apart(rename) },
-		"query":       func(c *conn) { c.want(sequence(off+create+drop+"SELECT 1;"+rename+on), "") },
-		"batch":       func(c *conn) { c.apart(off); c.wantBatch(atomic(split(rebuild)...), "||||||-") },
-		"batch of 1":  func(c *conn) { c.apart(off + create); c.wantBatch(atomic(drop), "|||-"); c.apart(rename) },
-		"ON ignored":  func(c *conn) { c.apart(off); c.must(split("BEGIN;" + off + rebuild + on + rebuild + "COMMIT")...) },
-		"OFF in tx":   func(c *conn) { c.must("BEGIN", off, "COMMIT"); c.apart(rebuild) },
-		"others ON":   func(c *conn) { c.apart(off + "DROP TABLE IF EXISTS new;" + on + create + on + drop + on + rename) },
-		"others OFF":  func(c *conn) { c.apart(off + create + off + drop + rename) },
-		"others both": func(c *conn) { c.apart(off + create); c.want(sequence(off+on), ""); c.apart(drop + rename) },
-		"leftover":    func(c *conn) { c.apart(create + off + "DROP TABLE new;" + rebuild) },
-		"self":        func(c *conn) { c.apart(off + strings.Replace(rebuild, " v)", " v REFERENCES t ON DELETE CASCADE)", 1)) },
+		"streams":            func(c *conn) { c.apart(off + rebuild) },
+		"twice":              func(c *conn) { c.apart(off + rebuild + rebuild) },
+		"one stream":         func(c *conn) { c.must(split(off + rebuild)...) },
+		"sequence":           func(c *conn) { c.apart(off); c.want(sequence(rebuild), "") },
+		"cut":                func(c *conn) { c.want(sequence(off+create+drop), ""); c.apart(rename) },
+		"query":              func(c *conn) { c.want(sequence(off+create+drop+"SELECT 1;"+rename+on), "") },
+		"batch":              func(c *conn) { c.apart(off); c.wantBatch(atomic(split(rebuild)...), "||||||-") },
+		"batch of 1":         func(c *conn) { c.apart(off + create); c.wantBatch(atomic(drop), "|||-"); c.apart(rename) },
+		"ON ignored":         func(c *conn) { c.apart(off); c.must(split("BEGIN;" + off + rebuild + on + rebuild + "COMMIT")...) },
+		"OFF in tx":          func(c *conn) { c.must("BEGIN", off, "COMMIT"); c.apart(rebuild) },
+		"others ON":          func(c *conn) { c.apart(off + "DROP TABLE IF EXISTS new;" + on + create + on + drop + on + rename) },
+		"others OFF":         func(c *conn) { c.apart(off + create + off + drop + rename) },
+		"others both":        func(c *conn) { c.apart(off + create); c.want(sequence(off+on), ""); c.apart(drop + rename) },
+		"others later":       func(c *conn) { c.apart(off); c.must(off, on); c.apart(rebuild) },
+		"others first":       func(c *conn) { c.must(off); c.apart(off); c.must(on); c.apart(rebuild) },
+		"others stale":       func(c *conn) { c.must(off); c.apart(rebuild + on + off); c.must(on); c.apart(rebuild) },
+		"ON after first":     func(c *conn) { c.apart(off + notes + on + rebuild) },
+		"own ON after first": func(c *conn) { c.must(split(off + notes + on + rebuild)...) },
+		"backup": func(c *conn) {
+			c.apart(off + "CREATE TABLE old AS SELECT * FROM t;" + drop)
+			c.apart("CREATE TABLE t (id INTEGER PRIMARY KEY, v); INSERT INTO t SELECT * FROM old; DROP TABLE old")
+		},
+		"leftover": func(c *conn) { c.apart(create + off + "DROP TABLE new;" + rebuild) },
+		"self":     func(c *conn) { c.apart(off + strings.Replace(rebuild, " v)", " v REFERENCES t ON DELETE CASCADE)", 1)) },
 		"cursor": func(c *conn) {
 			for _, sql := range split(off + rebuild) {
 				body, _ := json.Marshal(object{"batch": object{"steps": chain(sql)}})
@@ -116,20 +130,25 @@ func TestDropAfterPragma(t *testing.T) {
 	const aside = "ALTER TABLE t RENAME TO old;"
 	shared := connect(t)
 	for name, test := range map[string]struct{ before, last, outcome, children string }{
-		"no pragma":     {on + create, drop, "", "0"},
-		"forgotten":     {off + rebuild + on, drop, "", "0"},
-		"delete":        {off + create, "DELETE FROM t", "", "0"},
-		"insert":        {off + rebuild, "INSERT INTO child VALUES (2)", violation, "1"},
-		"for good":      {off, drop, violation, "1"},
-		"odd text":      {off, "; /**/ drop table if exists 't'", violation, "1"},
-		"early ON":      {off + on, drop, violation, "1"},
-		"early table":   {create + off, drop, violation, "1"},
-		"no new table":  {off + "CREATE TABLE IF NOT EXISTS t (a)", drop, violation, "1"},
-		"next pragma":   {off + rebuild + off + on, drop, violation, "1"},
-		"no references": {off + "UPDATE child SET id = NULL", drop, "", "0"},
-		"renamed":       {off + aside, "DROP TABLE old", violation, "1"},
-		"renamed first": {off + aside + "CREATE TABLE t AS SELECT * FROM old", "DROP TABLE old", "", "1"},
-		"missing":       {off, "DROP TABLE absent", "SQLITE_ERROR", "1"},
+		"no pragma":      {on + create, drop, "", "0"},
+		"forgotten":      {off + rebuild + on, drop, "", "0"},
+		"delete":         {off + create, "DELETE FROM t", "", "0"},
+		"insert":         {off + rebuild, "INSERT INTO child VALUES (2)", violation, "1"},
+		"for good":       {off, drop, violation, "1"},
+		"odd text":       {off, "; /**/ drop table if exists 't'", violation, "1"},
+		"early ON":       {off + on, drop, violation, "1"},
+		"early table":    {create + off, drop, violation, "1"},
+		"no new table":   {off + "CREATE TABLE IF NOT EXISTS t (a)", drop, violation, "1"},
+		"next pragma":    {off + rebuild + off + on, drop, violation, "1"},
+		"other rebuild":  {off + notes + on, drop, violation, "1"},
+		"rebuilt target": {off + notes + on + "INSERT INTO notes SELECT id FROM t", drop, violation, "1"},
+		"other table":    {off + "CREATE TABLE new (a); INSERT INTO new VALUES (1)", drop, violation, "1"},
+		"empty copy":     {off + create + "DELETE FROM new", drop, violation, "1"},
+		"older target":   {off + aside + "INSERT INTO notes SELECT id FROM old; ALTER TABLE old RENAME TO t", drop, violation, "1"},
+		"no references":  {off + "UPDATE child SET id = NULL", drop, "", "0"},
+		"renamed":        {off + aside, "DROP TABLE old", violation, "1"},
+		"renamed first":  {off + aside + "CREATE TABLE t AS SELECT * FROM old", "DROP TABLE old", "", "1"},
+		"missing":        {off, "DROP TABLE absent", "SQLITE_ERROR", "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := shared.family(t, "CASCADE")
@@ -139,6 +158,50 @@ func TestDropAfterPragma(t *testing.T) {
 			c.wantAutocommit(true)
 		})
 	}
+}
+
+// TestStreamRevokesItsPragma loads rows between the two pragmas, and then drops a parent as SQLite does.
+func TestStreamRevokesItsPragma(t *testing.T) {
+	const load = off + "INSERT INTO child VALUES (1);" + on
+	shared := connect(t)
+	for name, test := range map[string]struct{ action, before, outcome, children string }{
+		"cascade":     {"CASCADE", load, "", "0"},
+		"repeated":    {"CASCADE", off + load + load, "", "0"},
+		"transaction": {"CASCADE", "BEGIN;" + load + "COMMIT", "", "0"},
+		"new table":   {"CASCADE", load + "CREATE TABLE new (a)", "", "0"},
+		"restrict":    {"RESTRICT", load + "CREATE TABLE new (a)", "SQLITE_CONSTRAINT_TRIGGER", "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := shared.family(t, test.action)
+			c.must(split(test.before)...)
+			c.wantRemembered(false)
+			c.want(drop, test.outcome)
+			c.want(children, test.children)
+		})
+	}
+}
+
+// TestConcurrentPragmasHaveNoOwner lets a migration send the pragma while another stream's request is doing so too.
+func TestConcurrentPragmasHaveNoOwner(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	other, _ := c.resume("")
+	if err := other.remember(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.apart(off)
+	if err := other.saveReminder(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.baton = other.suspend(t.Context()).Baton
+	c.must(on)
+	c.apart(rebuild)
+	c.want(children, "1")
+}
+
+func TestDropOfRecursiveTable(t *testing.T) {
+	c := connect(t)
+	c.apart("CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree ON DELETE RESTRICT); INSERT INTO tree VALUES (1, NULL), (2, 1);" + off)
+	c.must("BEGIN", "DROP TABLE tree", "COMMIT")
 }
 
 func TestDropAfterFailedCopy(t *testing.T) {
@@ -157,6 +220,7 @@ func TestDropBesideInvalidKey(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")
 	c.apart("CREATE TABLE invalid (a REFERENCES child (id)); CREATE TABLE other (a);" + off + "DROP TABLE other")
 	c.want("SELECT * FROM other", "SQLITE_ERROR")
+	c.must("BEGIN", "DROP TABLE notes", "COMMIT")
 }
 
 func TestRememberedPragmaInTransaction(t *testing.T) {
@@ -206,6 +270,9 @@ func TestPragmasThatWriteNothing(t *testing.T) {
 	reader.ReadOnly = fault.New(fault.Forbidden, "read only")
 	reader.must(off)
 	c.wantRemembered(false)
+	for _, sql := range split(strings.Repeat(off+on, 5)) {
+		c.another().send(execute(sql), object{"type": "close"})
+	}
 	c.apart(strings.Repeat(off+on, 5))
 	c.wantRemembered(true)
 	if writes := c.node.Offset() - start; writes != 1 {

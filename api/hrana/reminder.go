@@ -23,12 +23,18 @@ const (
 // A reminder records that a credential has sent PRAGMA foreign_keys=OFF. It is stored in a key, because the statements
 // for which the pragma is meant may arrive on other streams and nodes. A reminder is replaced, never modified.
 type reminder struct {
-	// Tables holds the tables that existed at the pragma, and that the credential has not dropped since.
+	// Tables holds the tables that existed at the pragma. A table that is dropped leaves the set unless it has been copied,
+	// because the copy then takes its name.
 	Tables tableSet `json:"tables"`
+	// Owner identifies the only stream that has sent the pragma. It is 0 if there are several, or once a table has been
+	// copied or dropped.
+	Owner uint32 `json:"owner,omitzero"`
 	// Lasting is true if the pragma was sent outside a transaction. As in SQLite, no transaction can then revoke it.
 	Lasting bool `json:"lasting"`
 	// Used is true once the reminder has protected the drop of a parent table.
 	Used bool `json:"used"`
+	// Copies maps each table whose rows have been copied to the tables that have received them.
+	Copies map[uint32]tableSet `json:"copies,omitempty"`
 	// FailedCopies maps each parent whose rows could not be copied to the table that should have received them.
 	FailedCopies map[uint32]uint32 `json:"failed_copies,omitempty"`
 }
@@ -48,12 +54,15 @@ type memory struct {
 	expires  time.Time
 }
 
-// turnOff notes PRAGMA foreign_keys=OFF.
-func (m *memory) turnOff(now *schema, inTx bool) {
-	next := &reminder{Tables: now.tables, Lasting: !inTx}
+// turnOff notes PRAGMA foreign_keys=OFF. sender identifies its stream, and is 0 if that stream cannot revoke it later.
+func (m *memory) turnOff(now *schema, sender uint32, inTx bool) {
+	next := &reminder{Tables: now.tables, Owner: sender, Lasting: !inTx}
 	if r := m.current; r != nil {
+		if r.Owner != sender {
+			next.Owner = 0
+		}
 		next.Lasting = next.Lasting || r.Lasting
-		next.FailedCopies = r.FailedCopies
+		next.Copies, next.FailedCopies = r.Copies, r.FailedCopies
 		// Another connection may repeat the pragma in the middle of a rebuild, whose new table must remain new. No table
 		// refers to that one yet, so a list that lacks a parent is left over from earlier work.
 		if created := now.tables.without(r.Tables); !created.overlaps(now.parents) {
@@ -66,9 +75,9 @@ func (m *memory) turnOff(now *schema, inTx bool) {
 	m.current, m.fresh = next, true
 }
 
-// turnOn notes PRAGMA foreign_keys=ON. It keeps an unused reminder of an earlier request, because many applications
-// send this pragma on every connection, also while a migration runs.
-func (m *memory) turnOn(inTx bool) {
+// turnOn notes PRAGMA foreign_keys=ON. It keeps an unused reminder of an earlier request unless sender is its owner,
+// because many applications send this pragma on every connection, also while a migration runs.
+func (m *memory) turnOn(sender uint32, inTx bool) {
 	if m.current == nil || inTx && m.current.Lasting {
 		return
 	}
@@ -76,17 +85,9 @@ func (m *memory) turnOn(inTx bool) {
 		m.current = m.earlier
 	}
 	m.fresh = false
-	if m.current != nil && m.current.Used {
+	if r := m.current; r != nil && (r.Used || r.Owner != 0 && r.Owner == sender) {
 		m.current = nil
 	}
-}
-
-// noteDrops notes that tables have been dropped under the current reminder.
-func (m *memory) noteDrops(dropped tableSet, now *schema) {
-	next := *m.current
-	next.Tables = next.Tables.without(dropped)
-	next.Used = next.Used || dropped.overlaps(now.parents)
-	m.current = &next
 }
 
 // reminderKey returns the key of the client's reminder. A token's principal is a hash of its claims, but that of an API
@@ -121,8 +122,18 @@ func (m *memory) load(ctx context.Context, d *database) error {
 	return nil
 }
 
+// exists reports whether the client has a reminder. Unlike load, it does not ask the leader, so it may miss a pragma
+// that was sent after the request's last write.
+func (m *memory) exists(ctx context.Context, d *database) bool {
+	if m.loaded {
+		return m.current != nil
+	}
+	_, _, err := d.Keys.Get(ctx, string(d.reminderKey()), node.Read{MinOffset: d.totals.Offset})
+	return !fault.Is(err, fault.NotFound)
+}
+
 // save stores what the request has changed. It continues even if ctx has ended, and fails only if a pragma is not
-// remembered. If another change is lost, for example to a concurrent pragma, drops merely stay protected for longer.
+// remembered. If another change is lost, for example to a concurrent pragma, a drop may be refused, but deletes no row.
 func (m *memory) save(ctx context.Context, d *database) error {
 	change := m.change(d)
 	if change == nil {
@@ -132,6 +143,13 @@ func (m *memory) save(ctx context.Context, d *database) error {
 	defer cancel()
 	err := d.retry(ctx, func() (uint64, error) {
 		res, err := change(ctx)
+		if m.fresh && fault.Is(err, fault.RevisionMismatch) {
+			shared := *m.current
+			shared.Owner = 0 // Another stream has sent the pragma at the same time.
+			m.current, m.stored = &shared, nil
+			change = m.change(d)
+			res, err = change(ctx)
+		}
 		return res.Offset, err
 	})
 	if m.fresh {
@@ -151,7 +169,8 @@ func (m *memory) change(d *database) func(context.Context) (record.Result, error
 			return d.Keys.Delete(ctx, record.StateDelete{Key: key, IfRevision: revision}, nil)
 		}
 	}
-	put := record.StatePut{Key: key, Value: appendJSON(nil, m.current)}
+	value, _ := json.Marshal(m.current, json.Deterministic(true)) // A reminder can always be encoded.
+	put := record.StatePut{Key: key, Value: value}
 	unchanged := bytes.Equal(put.Value, m.stored)
 	recent := (reminderLife - time.Until(m.expires)).Abs() < renewalPause
 	switch {
@@ -159,6 +178,9 @@ func (m *memory) change(d *database) func(context.Context) (record.Result, error
 		return nil
 	case m.fresh:
 		put.TTL = record.Some(uint64(reminderLife.Milliseconds()))
+		if m.current.Owner != 0 {
+			put.IfRevision = revision
+		}
 	default:
 		put.KeepTTL, put.IfRevision = true, revision
 	}

@@ -38,26 +38,36 @@ func (s tableSet) without(other tableSet) tableSet {
 	return slices.DeleteFunc(slices.Clone(s), other.has)
 }
 
-// schema describes the tables of the database.
-type schema struct {
-	names   []string
-	tables  tableSet // the hashes of names
-	parents tableSet // the tables to which another table refers, whether they exist or not
+// with returns the union of s and one table.
+func (s tableSet) with(table uint32) tableSet {
+	i, found := slices.BinarySearch(s, table)
+	if found {
+		return s
+	}
+	return slices.Insert(slices.Clone(s), i, table)
 }
 
-// hasCreated reports whether a table has been created since r was made. A new name of the table that is about to be
-// dropped proves nothing, unless another table has taken its old name.
-func (s *schema) hasCreated(r *reminder, dropped tableSet) bool {
-	others := s.tables.without(r.Tables).without(dropped)
-	return len(others) > 0 || len(s.tables) > len(r.Tables)
+// schema describes the tables of the database.
+type schema struct {
+	names     []string // in the order of creation
+	tables    tableSet // the hashes of names
+	parents   tableSet // the tables to which another table refers, whether they exist or not
+	recursive tableSet // the tables that refer to themselves
+}
+
+// index returns the position of a table in names, or -1 if the table does not exist.
+func (s *schema) index(table uint32) int {
+	return slices.IndexFunc(s.names, func(name string) bool { return hashName(name) == table })
 }
 
 // schemaQuery returns a single value, so that the limit on rows does not apply.
-const schemaQuery = `WITH tables AS (SELECT name FROM main.sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*')
+const schemaQuery = `WITH tables AS (SELECT name FROM main.sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*'),
+	keys AS (SELECT k."table" AS parent, k."table" = name COLLATE NOCASE AS own
+		FROM tables, pragma_foreign_key_list(name, 'main') AS k)
 	SELECT json_object(
 		'Tables', json((SELECT json_group_array(name) FROM tables)),
-		'Parents', json((SELECT json_group_array(DISTINCT k."table") FROM tables, pragma_foreign_key_list(name, 'main') AS k
-			WHERE k."table" != name COLLATE NOCASE)))`
+		'Parents', json((SELECT json_group_array(DISTINCT parent) FROM keys WHERE NOT own)),
+		'Recursive', json((SELECT json_group_array(DISTINCT parent) FROM keys WHERE own)))`
 
 // schema returns the schema as tx sees it.
 func (d *database) schema(ctx context.Context, tx string) (*schema, error) {
@@ -65,11 +75,14 @@ func (d *database) schema(ctx context.Context, tx string) (*schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names struct{ Tables, Parents []string }
+	var names struct{ Tables, Parents, Recursive []string }
 	if err := json.Unmarshal(value.Bytes, &names, jsontext.AllowInvalidUTF8(true)); err != nil {
 		return nil, err
 	}
-	return &schema{names: names.Tables, tables: newTableSet(names.Tables...), parents: newTableSet(names.Parents...)}, nil
+	return &schema{
+		names: names.Tables, tables: newTableSet(names.Tables...),
+		parents: newTableSet(names.Parents...), recursive: newTableSet(names.Recursive...),
+	}, nil
 }
 
 // value runs a query that returns exactly one value.

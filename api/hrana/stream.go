@@ -237,7 +237,12 @@ func (s *stream) rollback(ctx context.Context) error {
 	return s.db.rollback(ctx, s.Tx.ID)
 }
 
-func (s *stream) leave() { s.Tx, s.LacksRowID = transaction{}, s.LacksRowID || s.Tx.SetsChanges }
+func (s *stream) leave() {
+	if s.Tx.Wrote {
+		s.CountersLost = new(true)
+	}
+	s.Tx = transaction{}
+}
 
 func (s *stream) close(ctx context.Context) {
 	s.closed = true
@@ -305,6 +310,7 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 		return nil, err
 	}
 	s.noteCounters(counters)
+	s.noteWrites(ctx, statements)
 	results := make([]*result, len(statements))
 	for i, st := range statements {
 		res := &result{

@@ -4,8 +4,10 @@ package syntax
 type Counters uint8
 
 const (
-	// Changes stands for the values of changes() and total_changes().
+	// Changes stands for the value of changes().
 	Changes Counters = 1 << iota
+	// TotalChanges stands for the value of total_changes().
+	TotalChanges
 	// LastInsertRowID stands for the value of last_insert_rowid().
 	LastInsertRowID
 )
@@ -14,9 +16,9 @@ const (
 func countersSet(verb string) Counters {
 	switch FoldName(verb) {
 	case "insert", "replace":
-		return Changes | LastInsertRowID
+		return Changes | TotalChanges | LastInsertRowID
 	case "update", "delete":
-		return Changes
+		return Changes | TotalChanges
 	}
 	return 0
 }
@@ -34,8 +36,10 @@ func countersRead(sql string, own Counters) (read Counters) {
 			settled = own & LastInsertRowID // The clause is evaluated after each row has been inserted.
 		case name == "last_insert_rowid":
 			counter = LastInsertRowID
-		case name == "changes", name == "total_changes":
+		case name == "changes":
 			counter = Changes
+		case name == "total_changes":
+			counter = TotalChanges
 		}
 		if counter != 0 && (l.accept("(", ")") || l.accept("(", "*", ")")) {
 			read |= counter &^ settled
