@@ -17,7 +17,10 @@ const reasonDown = "it undoes a migration"
 // isDownFile reports whether a file is a down migration beyond doubt.
 func isDownFile(name string) bool { return strings.HasSuffix(name, ".down"+extension) }
 
-// These patterns match a file name in lower case, without its extension. Their groups hold the number and the stem.
+// bareName returns the name of a file in lower case, without its extension.
+func (s *source) bareName() string { return strings.TrimSuffix(strings.ToLower(s.name), extension) }
+
+// These patterns match a bare name. Their groups hold the number and the stem.
 var (
 	downName = regexp.MustCompile(`^(?:(.+?)[-_. ]+(?:down|undo|rollback|revert)|u(\d.*)|(\d+)[-_.](?:down|undo|rollback)([-_.].+))$`)
 	upName   = regexp.MustCompile(`^(?:(.+?)[-_. ]+(?:up|do)|v(\d.*)|(\d+)[-_.](?:up|do)([-_.].+))$`)
@@ -32,7 +35,7 @@ func downTwins(files []*source) map[*source]*source {
 		if strings.Contains(file.name, "/") { // A tool that has a directory for each migration runs them all.
 			continue
 		}
-		name := strings.TrimSuffix(strings.ToLower(file.name), extension)
+		name := file.bareName()
 		ups[name] = file
 		if match := upName.FindStringSubmatch(name); match != nil {
 			ups[strings.Join(match[1:], "")] = file
@@ -46,6 +49,22 @@ func downTwins(files []*source) map[*source]*source {
 		twins[file] = ups[stem]
 	}
 	return twins
+}
+
+// mayBeWanted reports whether a file can be an ordinary migration although it has a twin. That is the case if its name
+// only adds a word to the twin's name, as 1_discount_revert.sql does. Tools mark both files, or use a second extension
+// as in 1_a.undo.sql. In another tool's folder, the word "down" is enough.
+func mayBeWanted(file, twin *source) bool {
+	added, extends := strings.CutPrefix(file.bareName(), twin.bareName())
+	isExtension := strings.HasPrefix(added, ".")
+	isToolsDown := file.foreign && strings.HasSuffix(added, "down")
+	return extends && !isExtension && !isToolsDown
+}
+
+// errAmbiguous refuses a file for which mayBeWanted is true.
+func errAmbiguous(file, twin *source) error {
+	return file.whole().errorf("the name suggests a down migration for %s: "+
+		"end the name in .down.sql to skip the file, or run it with --allow %s", twin.name, file.name)
 }
 
 // isDestructive reports whether a script removes, renames or overwrites anything.

@@ -14,7 +14,6 @@ func TestDownFiles(t *testing.T) {
 	for down, up := range map[string]string{
 		"1_a_down.sql": "1_a_up.sql", "1-a-down.sql": "1-a-up.sql", "1_a.undo.sql": "1_a.sql", "1_a.rollback.sql": "1_a.sql",
 		"U1__a.sql": "V1__a.sql", "1_a.DOWN.sql": "1_a.UP.sql", "1.undo.a.sql": "1.do.a.sql", "1_a.down.sql": "2_b.sql",
-		"1_sign_up_down.sql": "1_sign_up.sql",
 	} {
 		report, err := db.try(files{"migrations/" + down: wipe, "migrations/" + up: ""}, dryRun)
 		must(t, err)
@@ -36,6 +35,44 @@ func TestDownFiles(t *testing.T) {
 	db.deploy(files{"migrations/5.sql": ""})
 	db.expectWarnings()
 	db.expect("SELECT id FROM notes", "[3]")
+}
+
+// TestAmbiguousDownFiles checks that a file which may be an ordinary migration is neither skipped nor run unasked.
+func TestAmbiguousDownFiles(t *testing.T) {
+	const revert = "2_discount_revert.sql"
+	for name, foreign := range map[string]bool{"own directory": false, "other folder": true} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			db.foreign = foreign
+			db.refuse(files{"migrations/1_a.sql": notes, "migrations/1_a-rollback.sql": wipe}, "--allow 1_a-rollback.sql")
+			if !foreign {
+				db.refuse(files{"migrations/1_sign_up.sql": notes, "migrations/1_sign_up_down.sql": wipe}, "--allow 1_sign_up_down.sql")
+			}
+			db.deploy(files{first: notes, "migrations/2_discount.sql": "UPDATE notes SET body = 'cheap'"})
+			wanted := files{"migrations/" + revert: "UPDATE notes SET body = 'dear'"}
+			db.refuse(wanted, "end the name in .down.sql to skip the file, or run it with --allow "+revert)
+			db.options.Allow = []string{revert}
+			db.deploy(wanted)
+			db.options.Allow = nil
+			db.deploy(files{"migrations/3.sql": ""})
+			db.expect("SELECT body FROM notes", `["dear"]`)
+		})
+	}
+}
+
+// TestDownFilesOfTools checks that the down migrations of tools need no option, however often a folder is deployed.
+func TestDownFilesOfTools(t *testing.T) {
+	db := start(t)
+	db.foreign = true
+	db.run(notes)
+	for _, pair := range [][2]string{
+		{"1_a_up.sql", "1_a_down.sql"}, {"2_sign_up.sql", "2_sign_up_down.sql"}, {"3_c.sql", "3_c.rollback.sql"},
+		{"4.do.d.sql", "4.undo.d.sql"}, {"V5__e.sql", "U5__e.sql"}, {"6_f.sql", "6_f.undo.sql"},
+	} {
+		db.deploy(files{"migrations/" + pair[0]: "", "migrations/" + pair[1]: wipe})
+		db.deploy(files{})
+		db.expect("SELECT count(*) FROM notes", "[1]")
+	}
 }
 
 func TestDownSections(t *testing.T) {

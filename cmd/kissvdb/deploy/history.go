@@ -45,6 +45,9 @@ func (d *Directory) readAgenda(ctx context.Context, tx *client.SQLTx, r *review)
 		case file.isUnnumbered():
 			a.skip(file, "its name has no number")
 		case twin != nil && (d.foreign || isDestructive(file.text)):
+			if mayBeWanted(file, twin) {
+				return nil, errAmbiguous(file, twin)
+			}
 			a.skip(file, "it undoes "+twin.name)
 		case seemsDown:
 			r.warn(file.whole().errorf("the name suggests a down migration, but the file runs like any other"))
