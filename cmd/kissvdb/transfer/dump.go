@@ -162,7 +162,7 @@ func sortSchema(objects []schemaObject) []schemaObject {
 func (c cluster) dump(
 	ctx context.Context, objects []schemaObject, split func(), only ...string,
 ) iter.Seq2[dumpStatement, error] {
-	if err := addRowids(ctx, c, objects); err != nil {
+	if err := addRowids(ctx, c, objects, only == nil); err != nil {
 		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
 	}
 	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
