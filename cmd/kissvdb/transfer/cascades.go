@@ -8,10 +8,11 @@ import (
 )
 
 // cascades follows the schema through a script, to find a statement that relies on foreign keys being off to prevent an
-// ON DELETE action. It suspects every removal of rows, except for two that are usual in dumps: the drop of a table whose
-// children are dropped too, and a trigger that writes to no parent. All names are folded.
+// ON DELETE action. It suspects every removal of rows that may have children, except for two that are usual in dumps: the
+// drop of a table whose children are dropped too, and a trigger that writes to no parent. All names are folded.
 type cascades struct {
 	parents   map[string][]string // the tables to which each table with an ON DELETE action refers
+	referred  map[string]bool     // the tables to which any foreign key refers or has referred
 	triggered map[string]bool     // the tables that have triggers
 	indirect  map[string]bool     // the tables from which a trigger or a constraint may remove rows
 	onWrite   bool                // whether any object has this effect
@@ -24,7 +25,8 @@ type cascades struct {
 
 func newCascades() *cascades {
 	return &cascades{
-		parents: map[string][]string{}, triggered: map[string]bool{}, indirect: map[string]bool{}, damaged: map[string]int{},
+		parents: map[string][]string{}, referred: map[string]bool{},
+		triggered: map[string]bool{}, indirect: map[string]bool{}, damaged: map[string]int{},
 	}
 }
 
@@ -36,12 +38,11 @@ func (c *cascades) unenforced() int {
 	return slices.Min(slices.Collect(maps.Values(c.damaged)))
 }
 
-// follow takes note of a statement with the effects e.
-func (c *cascades) follow(r row, e effects, keysOff bool) {
+// follow takes note of a statement with the given change and effects.
+func (c *cascades) follow(r row, change syntax.Change, e effects, keysOff bool) {
 	if c.suspect > 0 {
 		return
 	}
-	change := syntax.ParseChange(r.stmt.sql)
 	table := change.Target.Object
 	switch {
 	case change.Op == syntax.OpDrop && e.drops && !c.ambiguous:
@@ -53,7 +54,7 @@ func (c *cascades) follow(r row, e effects, keysOff bool) {
 		}
 	case len(c.damaged) > 0 && (change.Sources != nil || c.triggered[table]):
 		c.suspect = c.unenforced() // The statement may read a damaged table.
-	case keysOff && len(c.parents) > 0 && (e.deletes || e.replaces || c.onWrite && c.writesToParent()):
+	case keysOff && len(c.parents) > 0 && ((e.deletes || e.replaces) && c.reachesParent(table) || c.onWrite && c.writesToParent()):
 		c.suspect = r.line
 	}
 	c.define(r.stmt.sql, change, e)
@@ -63,6 +64,9 @@ func (c *cascades) follow(r row, e effects, keysOff bool) {
 func (c *cascades) define(sql string, change syntax.Change, e effects) {
 	table := change.Target.Object
 	c.ambiguous = c.ambiguous || change.Op == syntax.OpRename || change.Target.Schema == "temp"
+	for _, parent := range change.Parents {
+		c.referred[parent] = true
+	}
 	if e.onDelete {
 		c.parents[table] = append(c.parents[table], change.Parents...)
 	}
@@ -95,6 +99,16 @@ func (c *cascades) damageChildren(table string, line int) {
 		}
 		c.damageChildren(child, line)
 	}
+}
+
+// reachesParent reports whether a removal of rows from a table may remove a row to which a foreign key refers.
+func (c *cascades) reachesParent(table string) bool {
+	for parent := range c.referred {
+		if c.ambiguous || parent == table || c.triggered[table] && c.indirect[parent] {
+			return true
+		}
+	}
+	return false
 }
 
 // writesToParent reports whether a trigger or a constraint may remove a row that has children.

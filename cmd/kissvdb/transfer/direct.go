@@ -15,8 +15,9 @@ import (
 )
 
 // A script that depends on the cluster's tables runs directly in the cluster. Foreign keys can be off only within one
-// transaction, and half a rebuild of a table is worse than none. A script that deletes rows is therefore committed in
-// parts only if no transaction can hold it, and only if it does not rely on foreign keys being off.
+// transaction, and half a rebuild of a table is worse than none. A script that deletes parents, or rows that it has
+// copied, is therefore committed in parts only if no transaction can hold it, and only if it does not rely on foreign
+// keys being off. Any other large script is committed in parts, because a transaction makes all other writes wait.
 
 // scriptLimits are the sizes, in bytes, that decide how a script is sent.
 type scriptLimits struct {
@@ -46,7 +47,7 @@ func (im *importer) sendScript(ctx context.Context) error {
 		return im.sendAtomically(ctx, s, im.sendRequest)
 	case s.unfinished:
 		return errUnfinished
-	case fits && (s.lastDeletion > 0 || unenforced > 0):
+	case fits && (s.deletesParents || s.deletesCopied || unenforced > 0):
 		return im.sendAtomically(ctx, s, im.sendTransaction)
 	case unenforced > 0:
 		return fmt.Errorf("line %d: the script can delete rows while foreign keys are off, but must be committed in parts, "+
@@ -54,7 +55,7 @@ func (im *importer) sendScript(ctx context.Context) error {
 			"or pass --keep-orphans and run PRAGMA foreign_key_check afterwards",
 			unenforced, im.scriptLimits().transaction>>20)
 	}
-	im.checksAtOnce = s.onDelete && s.lastRefilled > 0
+	im.checksAtOnce = s.onDelete && s.deletesParents && s.lastRefilled > 0
 	return im.copy(ctx, &scriptParts{session: s.open(im.src), lastDeletion: s.lastDeletion})
 }
 

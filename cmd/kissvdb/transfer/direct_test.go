@@ -168,6 +168,41 @@ func TestDumpsInParts(t *testing.T) {
 	}
 }
 
+// TestTransactionOnlyIfNeeded checks which large scripts hold the write lock from their first statement to their last.
+// Only those scripts leave nothing behind if they fail at their end.
+func TestTransactionOnlyIfNeeded(t *testing.T) {
+	t.Parallel()
+	const refresh, fresh = "DELETE FROM t; INSERT INTO t VALUES (1);", "CREATE TABLE t (a); INSERT INTO t VALUES (1);"
+	filler := strings.Repeat("INSERT INTO filler VALUES (1);", batchRows)
+	c := startSQL(t)
+	for _, tt := range []struct {
+		name, setup, script string
+		atomic              bool
+	}{
+		{"refresh", "", refresh, false},
+		{"foreign keys off", "", keysOff + refresh, false},
+		{"drop", "", keysOff + "DROP TABLE t;" + fresh, false},
+		{"child", "", keysOff + "DELETE FROM cascades;", false},
+		{"child before its parent", "", refresh + "INSERT INTO cascades VALUES (3, 3); INSERT INTO p VALUES (3, 3);", false},
+		{"trigger", "CREATE TRIGGER g AFTER DELETE ON t BEGIN DELETE FROM nulls; END;", refresh, false},
+		{"parent", "CREATE TABLE blocks (up REFERENCES t (a));", keysOff + refresh, true},
+		{"trigger on a parent", "CREATE TRIGGER g AFTER DELETE ON t BEGIN DELETE FROM p; END;", refresh, true},
+		{"copy", "", "CREATE TABLE kept AS SELECT * FROM t; DROP TABLE t; ALTER TABLE kept RENAME TO t;", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dropAll(t, c)
+			mustRun(t, c, populated+"CREATE TABLE t (a UNIQUE); CREATE TABLE filler (a);"+tt.setup)
+			_, report := importText(t, c, "sql", "a.sql", tt.script+filler+"UPDATE missing SET a = 1;", Import{limits: inSteps})
+			if !mentions(report, "missing") || mentions(report, "FOREIGN KEY") {
+				t.Errorf("the report is %q", report)
+			}
+			if atomic := selectText(t, c, "SELECT count(*) FROM filler") == "[0]"; atomic != tt.atomic {
+				t.Errorf("the script runs in one transaction: %t, want %t", atomic, tt.atomic)
+			}
+		})
+	}
+}
+
 // TestLongRebuild checks a script with more than a request between its pragma and its DROP TABLE.
 func TestLongRebuild(t *testing.T) {
 	t.Parallel()

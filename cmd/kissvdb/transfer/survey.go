@@ -64,6 +64,10 @@ type survey struct {
 	lastRefilled int  // the position of the last such statement that an INSERT follows
 	onDelete     bool // whether any object in the cluster or in the script has this effect
 	cascades     *cascades
+
+	deletesParents bool // whether it may delete a row to which a foreign key refers
+	copies         bool // whether a statement reads or renames a table
+	deletesCopied  bool // whether a deletion follows such a statement, as in a rebuild
 }
 
 // statementOverhead bounds the bytes that a statement takes in a transaction besides its text.
@@ -101,7 +105,13 @@ func (s *survey) open(src *source) *session {
 
 func (s *survey) add(r row, keysOff bool) {
 	e := effectsOf(r.stmt.sql)
-	s.cascades.follow(r, e, keysOff)
+	change := syntax.ParseChange(r.stmt.sql)
+	if e.deletes {
+		s.deletesParents = s.deletesParents || s.cascades.reachesParent(change.Target.Object)
+		s.deletesCopied = s.deletesCopied || s.copies
+	}
+	s.copies = s.copies || !e.deletes && change.Sources != nil || change.Op == syntax.OpRename
+	s.cascades.follow(r, change, e, keysOff)
 	s.onDelete = s.onDelete || e.onDelete
 	s.statements++
 	s.size += len(r.stmt.sql) + statementOverhead
