@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -84,8 +83,7 @@ func checkAnyNodeAnswers(ctx context.Context, cluster *client.Client, urls []str
 			return nil
 		}
 	}
-	var dial *net.OpError
-	if failed.Timeout() || errors.As(failed, &dial) && dial.Op == "dial" {
+	if failed.Timeout() || failedToConnect(failed) {
 		return &unreachableError{urls, failed}
 	}
 	// The port is open, but the request failed, for example because the certificate is not trusted.
@@ -100,9 +98,7 @@ type unreachableError struct {
 
 // Error implements error.
 func (e *unreachableError) Error() string {
-	return fmt.Sprintf("no node answers at %s: %v; "+
-		"--endpoints (KISSVDB_ENDPOINTS) names other nodes, and kissvdb dev starts a cluster",
-		strings.Join(e.urls, ", "), e.cause.Err)
+	return fmt.Sprintf("no node answers at %s: %v; %s", strings.Join(e.urls, ", "), e.cause.Err, startOrName)
 }
 
 // Unwrap returns the cause.

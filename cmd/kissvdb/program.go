@@ -39,7 +39,7 @@ type Program struct {
 func (p *Program) Run(ctx context.Context) int {
 	verb, err := parse(p.Args, newEnvironment(p.Environ), p.Stdout)
 	if err == nil && verb != nil {
-		err = verb.Run(ctx, p)
+		err = explainUnreachable(verb, verb.Run(ctx, p))
 	}
 	if err == nil {
 		return exitOK
