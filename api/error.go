@@ -77,7 +77,7 @@ func summarize(f *fault.Error) *errorSummary {
 	if f == nil {
 		return nil
 	}
-	return &errorSummary{Code: f.Code.String(), Message: strings.ToValidUTF8(f.Message, "\uFFFD")}
+	return &errorSummary{Code: f.Code.String(), Message: strings.ToValidUTF8(explainUnresolvedCall(f), "\uFFFD")}
 }
 
 // errorBody is the body of an error response.

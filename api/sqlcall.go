@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -16,6 +17,16 @@ import (
 
 // callPrefix precedes the name of a statement of a set or a token. No statement of SQLite begins with it.
 const callPrefix = "CALL "
+
+// explainUnresolvedCall adds the remedy to the message of f if SQLite has refused a call, which it receives unless the
+// request has a token with a set or with statements.
+func explainUnresolvedCall(f *fault.Error) string {
+	if f.Code != fault.SQLite || !strings.Contains(f.Message, `near "CALL": syntax error`) {
+		return f.Message
+	}
+	return f.Message + "; CALL needs a token with statements in place of the API key, " +
+		"which kissvdb token --sql-set SET --subject USER creates; a public query is called without a key"
+}
 
 // sqlGrant says which SQL a request may contain. Without a token, it allows all SQL and resolves no calls.
 type sqlGrant struct {

@@ -243,6 +243,19 @@ func TestCallsBesideAccessToSQL(t *testing.T) {
 	f.do("POST", "/v1/sql/query", `{"sql":"CALL mine"}`, headers{"X-API-Key": signingKey}).contains(t, "syntax error")
 }
 
+func TestCallWithAPIKeyNamesRemedy(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, nil)
+	for _, request := range [][2]string{
+		{queryPath, callTotal}, {livePath, callTotal}, {"/v1/sql/exec", callTotal},
+		{"/v1/sql/exec", `{"statements":[{"sql":"DELETE FROM votes"},` + callTotal + `]}`},
+	} {
+		a := f.do("POST", request[0], request[1], headers{"X-API-Key": signingKey})
+		a.want(t, 400, "sqlite_error")
+		a.contains(t, "syntax error; CALL needs a token")
+	}
+}
+
 func TestRetriedCallRunsOnce(t *testing.T) {
 	t.Parallel()
 	f := newOrdersFixture(t)

@@ -135,14 +135,19 @@ func (v *visitors) open(r *http.Request) (leave func(), err error) {
 }
 
 // explainToVisitor returns the error that the sender of r gets in place of f. Unless a visitor calls a public query, the
-// visitor lacks a credential, whatever else is wrong with the request.
+// visitor lacks a credential, whatever else is wrong with the request. The message depends only on the request, and not on
+// the texts that exist.
 func (r *request) explainToVisitor(f fault.Error) fault.Error {
 	if !r.bearer.token.IsVisitor() {
 		return f
 	}
 	switch f.Code {
 	case fault.Forbidden:
-		f.Message = access.ErrNotPublic.Message
+		if r.calls {
+			f.Code, f.Message = fault.Unauthorized, access.ErrNotPublic.Message
+			return f
+		}
+		f.Message = `without a credential, only a query of the set in PUBLIC_SQL_SET can be called, as exactly "CALL name"`
 	case fault.InvalidArgument, fault.Unprocessable, fault.UnsupportedMediaType, fault.PayloadTooLarge:
 		if r.calls {
 			return f

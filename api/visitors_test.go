@@ -107,6 +107,21 @@ func TestVisitorsCallOnlyPublicQueries(t *testing.T) {
 	f.post(queryPath, callTotal).contains(t, `"n":0`)
 }
 
+// TestRefusedCallNamesLikelyCause also checks that the message does not tell which names exist.
+func TestRefusedCallNamesLikelyCause(t *testing.T) {
+	t.Parallel()
+	f := newPublicFixture(t, nil)
+	want := `"message":"` + access.ErrNotPublic.Message + `"`
+	for _, path := range []string{queryPath, livePath} {
+		for _, name := range []string{"totl", "vote", "disguised", "both", "me", "claim", "pragma", "voters"} {
+			f.post(path, `{"sql":"CALL `+name+`"}`).has(t, 401, want)
+		}
+		f.post(path, `{"sql":"SELECT 1"}`).has(t, 401, `"message":"missing authorization header: without a credential, only`)
+	}
+	f.runScript("DROP TABLE kissvdb_statements")
+	f.post(queryPath, callTotal).has(t, 401, want)
+}
+
 func TestEveryLiveRunOfAVisitorIsChecked(t *testing.T) {
 	t.Parallel()
 	for _, change := range []string{

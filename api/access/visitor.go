@@ -43,6 +43,6 @@ func (v *Visitors) Crowd() *Token { return v.crowd }
 // IsVisitor reports whether t stands for a request without a credential.
 func (t *Token) IsVisitor() bool { return t != nil && t.set != nil && t.set.public }
 
-// ErrNotPublic refuses a visitor's request. It is the same for all causes, so that it does not reveal which texts exist.
-var ErrNotPublic = fault.New(fault.Forbidden, `without a credential, only a query of the set in PUBLIC_SQL_SET can be `+
-	`called, as exactly "CALL name", and only if it has no parameter that begins with _`)
+// ErrNotPublic refuses a visitor's call. It is the same for all causes, so that it does not reveal which texts exist.
+var ErrNotPublic = fault.New(fault.Forbidden, "no public query has this name: check its spelling, and that the set in "+
+	"PUBLIC_SQL_SET is deployed; a text that writes, or has a parameter that begins with _, needs a credential")

@@ -40,7 +40,10 @@ func TestSQLWithoutKey(t *testing.T) {
 		{args: each(`{"list":[9007199254740993, "ñ", [1]]}`), stdout: "9007199254740993\nñ\n[1]\n"},
 		{args: each(`{"list":["\ud800"]}`), code: exitUsage, stderr: "kissvdb: --params: has a string with invalid UTF-8"},
 		{args: each(`{}`), code: exitError, stderr: `kissvdb: invalid_argument: params has no "list"`},
-		{args: []string{"sql", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: "},
+		{args: []string{"sql", "CALL each", "--api-key", key}, code: exitError, stderr: `kissvdb: sqlite_error: near "CALL": syntax error; ` +
+			"CALL needs a token with statements in place of the API key, which kissvdb token --sql-set SET --subject USER creates; " +
+			"a public query is called without a key\n"},
+		{args: []string{"sql", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: no public query has this name"},
 		{args: []string{"sql", "--live", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: "},
 	} {
 		c.check(t, port)

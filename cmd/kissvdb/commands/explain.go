@@ -2,7 +2,6 @@ package commands
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -22,16 +21,6 @@ var hints = map[client.Code]string{
 	client.ErrPayloadTooLarge:  "kissvdb import sends large files in parts",
 }
 
-// hintFor returns advice on a refusal, or "" if there is none.
-func hintFor(refused *client.Error) string {
-	// A node passes CALL on to SQLite unless the request has a token with statements.
-	if strings.Contains(refused.Message, `near "CALL": syntax error`) {
-		return "CALL needs a token in --api-key, which kissvdb token --sql-set SET --subject USER creates; " +
-			"a public query is called without a key"
-	}
-	return hints[refused.Code]
-}
-
 // Explain returns the message of err, with a hint on what to do next.
 func Explain(err error) string {
 	text := err.Error()
@@ -40,7 +29,7 @@ func Explain(err error) string {
 	}
 	var refused *client.Error
 	if errors.As(err, &refused) {
-		if hint := hintFor(refused); hint != "" {
+		if hint := hints[refused.Code]; hint != "" {
 			text += "; " + hint
 		}
 	}

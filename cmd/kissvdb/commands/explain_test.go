@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -18,15 +17,5 @@ func TestExplain(t *testing.T) {
 		if got := Explain(err); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-	}
-}
-
-func TestExplainCallWithoutToken(t *testing.T) {
-	err := &client.Error{Code: "sqlite_error", Message: `near "CALL": syntax error`}
-	if got := Explain(err); !strings.Contains(got, "kissvdb token --sql-set") {
-		t.Errorf("%q does not say how to get a token", got)
-	}
-	if got := Explain(err); !strings.Contains(got, "a public query is called without a key") {
-		t.Errorf("%q does not say how to call a public query", got)
 	}
 }
