@@ -295,12 +295,26 @@ class DBAPITest(unittest.TestCase):
         zeros = "INSERT INTO parent (v) VALUES (zeroblob(?))"
         self.assertRaises(dbapi.DataError, self.db.executemany, zeros, [[1], [3_000_000]])
         self.db.commit()
-        self.db.execute("BEGIN IMMEDIATE")
+        self.db.execute("BEGIN")
         self.assertRaises(dbapi.DataError, self.db.execute, zeros, [3_000_000])
         self.assertRaises(dbapi.DataError, self.db.execute, "SELECT zeroblob(3000000) || ''")
         self.db.execute(zeros, [2])
         self.db.execute("ROLLBACK")
         self.assertEqual(self.db.execute(ALL).fetchall(), [(1, bytes(1))])
+
+    def test_transaction_that_has_lost_its_lock_cannot_commit(self):
+        large = "INSERT INTO parent (v) VALUES (zeroblob(3000000))"
+        for level, begin in [
+            (None, lambda: self.db.execute("BEGIN IMMEDIATE")),
+            (None, lambda: self.db.execute("BEGIN EXCLUSIVE")),
+            ("IMMEDIATE", lambda: self.db.executemany(INSERT, [])),
+        ]:
+            self.db.isolation_level = level
+            begin()
+            self.assertRaises(dbapi.DataError, self.db.execute, large)
+            self.assertRaisesRegex(dbapi.OperationalError, "too big", self.db.execute, INSERT, [1])
+            self.assertRaisesRegex(dbapi.OperationalError, "too big", self.db.commit)
+            self.db.rollback()
 
     def test_ended_transaction_names_its_cause(self):
         for step, cause in [
@@ -309,13 +323,11 @@ class DBAPITest(unittest.TestCase):
         ]:
             self.db.execute(INSERT, [1])
             self.assertRaisesRegex(dbapi.DatabaseError, cause, self.db.execute, step)
-            for later in (ALL, "DELETE FROM parent", "COMMIT", "COMMIT"):
+            for later in (ALL, "DELETE FROM parent", "COMMIT", "COMMIT", ALL, "COMMIT"):
                 with self.assertRaisesRegex(dbapi.OperationalError, cause) as ended:
                     self.db.execute(later)
                 self.assertNotIn("time", str(ended.exception))
-            if cause != "too big":  # After that loss, the connection works without a rollback.
-                self.assertRaisesRegex(dbapi.OperationalError, cause, self.db.execute, ALL)
-                self.db.rollback()
+            self.db.rollback()
             self.assertEqual(self.db.execute(ALL).fetchall(), [])
 
     def test_idle_transaction_names_its_timeout(self):

@@ -41,11 +41,12 @@ class Session:
 
     # Transactions
 
-    def begin(self, mode: str) -> None:
-        self._discard_lost()
+    def begin(self, mode: str, lock_requested: bool = False) -> None:
+        """Begin a transaction. If the program has requested the write lock, it may rely on it."""
         if self.transaction:
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
         self.transaction = self._new_transaction(mode)
+        self.transaction.replaceable = not lock_requested
 
     def _new_transaction(self, mode: str) -> Transaction:
         return Transaction(
@@ -54,12 +55,12 @@ class Session:
 
     def begin_implicitly(self, statement: Statement) -> None:
         """Begin a transaction if sqlite3 would run the statement in one."""
-        self._discard_lost()
         legacy = self.autocommit == LEGACY_TRANSACTION_CONTROL
         wanted = statement.is_dml and self.isolation_level is not None
         if not self.transaction and (wanted if legacy else not self.autocommit):
-            immediate = statement.is_dml or self.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
-            self.begin("immediate" if immediate else "deferred")
+            lock_requested = self.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
+            mode = "immediate" if statement.is_dml or lock_requested else "deferred"
+            self.begin(mode, lock_requested)
 
     def commit(self) -> None:
         """Commit. After a failure, keep the transaction, so later statements do not commit."""
@@ -73,19 +74,13 @@ class Session:
             self._ended()
             transaction.rollback()
 
-    def _discard_lost(self) -> None:
-        """Let a statement start afresh, once a commit has reported a loss by too large a value.
-
-        In sqlite3, such a value ends no transaction, so some programs never roll back after it.
-        After any other loss, a program might retry the commit, which must not succeed.
-        """
-        if self.transaction and self.transaction.lost:
-            self.rollback()
-
     @contextmanager
     def _outlasting_size_limit(self) -> Iterator[None]:
-        """Begin again if the first statement of a transaction ends it by being too large."""
-        fresh = self.transaction if self.transaction and not self.transaction.used else None
+        """Begin again if a statement ends a replaceable transaction by being too large.
+
+        In sqlite3, such a statement ends no transaction, so some programs never roll back after it.
+        """
+        fresh = self.transaction if self.transaction and self.transaction.replaceable else None
         try:
             yield
         except Error as error:
@@ -100,7 +95,7 @@ class Session:
 
     def _control(self, control: Control) -> None:
         if control.verb == "begin":
-            self.begin(control.mode)
+            self.begin(control.mode, lock_requested=control.mode != "deferred")
         elif not self.transaction:
             raise sqlite3.OperationalError(f"cannot {control.verb} - no transaction is active")
         elif control.verb == "rollback":
@@ -253,7 +248,6 @@ class Session:
             self.rollback()
 
     def _pragma(self, statement: Statement, body: Body) -> Body:
-        self._discard_lost()
         name, value = statement.pragma()
         on = is_on(value)
         if name == "LEGACY_ALTER_TABLE" and value:

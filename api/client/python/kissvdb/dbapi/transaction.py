@@ -42,13 +42,12 @@ class Transaction:
                 raise
             raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
         self.mode = mode
-        self.used = False  #: whether a request has been sent since the begin
-        self.lost = False  #: whether a commit has reported that too large a value had ended it
+        #: whether the program relies on nothing in it: neither on a request nor on the lock
+        self.replaceable = True
         self._runner = runner
         self._timeout = DEFAULT_TIMEOUT if timeout is None else seconds(timeout)
         self._began = self._active = time.monotonic()
         self._refusal: Optional[Error] = None  # the error of the last request, if it has failed
-        self._too_big = False  # whether too large a value has ended the transaction
         self._cause = ""  # why the transaction has ended, once a node has reported the end
         self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
         self._ended = statements.net.signal()
@@ -79,11 +78,7 @@ class Transaction:
                 self._pragmas[name] = on
 
     def commit(self) -> None:
-        try:
-            self._send(self.statements.commit())
-        except Error as error:
-            self.lost = error.code == "transaction_ended" and self._too_big
-            raise
+        self._send(self.statements.commit())
         self._ended.set()
 
     def rollback(self) -> None:
@@ -92,7 +87,8 @@ class Transaction:
 
     def _send(self, request: Coroutine[Any, Any, T]) -> T:
         idle = time.monotonic() - self._active
-        refusal, self._refusal, self.used = self._refusal, None, True
+        refusal, self._refusal = self._refusal, None
+        self.replaceable = False
         try:
             return self._runner.run(request)
         except Error as error:
@@ -101,7 +97,6 @@ class Transaction:
                 raise
             if not self._cause:
                 self._cause = self._explain(error, idle, refusal)
-                self._too_big = refusal is not None and refusal.sqlite_code == "SQLITE_TOOBIG"
             raise new_error(error.code, f"the transaction is not open: {self._cause}") from error
         finally:
             self._active = time.monotonic()
