@@ -77,8 +77,21 @@ class ExecutionContext(SQLiteExecutionContext):
         if style is None or style.name != "INSERTMANYVALUES":
             return
         wanted = self.execution_options.get(_PAGE_SIZE, self.dialect.insertmanyvalues_page_size)
-        size = page_size(self.parameters, wanted, self.dialect.insertmanyvalues_max_parameters)
-        self.execution_options = self.execution_options.union({_PAGE_SIZE: size})
+        rows, names = self.parameters, self.compiled.positiontup
+        if names is None:  # The parameters are named.
+            rows = [list(row.values()) for row in rows]
+            names = list(self.compiled_parameters[0])
+        # Beyond this size, SQLAlchemy would move the boundaries of the pages.
+        wanted = min(wanted, self.dialect.insertmanyvalues_max_parameters // max(len(names), 1))
+        size = page_size(rows, wanted, self._returned_among(names))
+        if size < wanted:
+            self.execution_options = self.execution_options.union({_PAGE_SIZE: size})
+
+    def _returned_among(self, names: List[str]) -> List[int]:
+        """Return the positions of the parameters whose columns the statement returns."""
+        columns = self.compiled.effective_returning or ()
+        keys = {base.key for column in columns for base in column.base_columns}
+        return [i for i, name in enumerate(names) if name in keys]
 
     def _lock(self) -> None:
         connection = self.cursor.connection
