@@ -9,6 +9,7 @@ setMaxListeners(100);
 const page = new EventTarget();
 globalThis.addEventListener = page.addEventListener.bind(page);
 globalThis.location = { origin: 'http://page.test' };
+process.versions.chrome = '1'; // The client takes this process for a page in Electron.
 const { KissVDB } = await import('./kissvdb.js');
 const { live: liveDrizzle } = await import('./libsql.js');
 
@@ -112,6 +113,19 @@ const tests = {
       await Promise.all(cells.map(loop => loop.stop()));
       await eventually(() => open.size === 0);
     }
+  },
+
+  async 'the nodes that a client has yet to discover count too'() {
+    const db = connect({ learn: true }), cells = watchCells(db, 10);
+    await started(cells);
+    equal(open.size, 10);
+  },
+
+  async 'queries share nothing in a runtime that has a location but no limit'() {
+    delete process.versions.chrome;
+    await started(watchCells(connect(), 6));
+    process.versions.chrome = '1';
+    equal(open.size, 6);
   },
 
   async 'a query that comes or goes reopens one connection, and repeats no result'() {
@@ -271,12 +285,12 @@ const tests = {
     await eventually(() => sent.some(request => asksFor(request, 'CALL other')));
     token = tokenOf('bob');
     const bobs = times(10, watchMe);
-    const others = ['cy', 'di'].map(sub => times(10, () => watch(db.with({ key: tokenOf(sub) }).live('CALL me'))));
+    const others = ['cy', 'di', 'ed'].map(tokenOf).map(key => times(10, () => watch(db.with({ key }).live('CALL me'))));
     await started(loops);
-    await eventually(() => open.size === 4 && openStatements() === 40);
+    await eventually(() => open.size === 5 && openStatements() === 50);
     equal(forbidden.error.code, 'forbidden');
     const seen = [anns, bobs, ...others].map(all => all.flatMap(loop => loop.items.map(({ rows }) => rows[0].me)));
-    deepEqual(seen, ['ann', 'bob', 'cy', 'di'].map(sub => times(10, () => sub)));
+    deepEqual(seen, ['ann', 'bob', 'cy', 'di', 'ed'].map(sub => times(10, () => sub)));
   },
 
   async 'a query that becomes forbidden does not pass the next user to its neighbors'() {
@@ -331,6 +345,16 @@ const tests = {
       deepEqual(large.filter(loop => loop.error), []);
       await Promise.all(large.map(loop => loop.stop()));
     }
+  },
+
+  async 'a further query takes no connection from large results'() {
+    const db = connect();
+    await setCell(db, 100, 600_000);
+    await started(times(6, () => watch(db.live(SIZED, [100]))));
+    await eventually(() => open.size === 6 && openStatements() === 6);
+    await started([watch(db.live('SELECT 1'))]);
+    await eventually(() => openStatements() === 7 || loops.some(loop => loop.error));
+    deepEqual(loops.filter(loop => loop.error), []);
   },
 
   async 'a query beyond eighty statements fails, and leaves the others as they are'() {

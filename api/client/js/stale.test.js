@@ -223,6 +223,11 @@ async function replacing(object, name, value, work) {
   await work().finally(() => { object[name] = original; });
 }
 
+/** Makes the client take this process for a page in Electron, which has a browser's limit on connections. */
+const inBrowser = (origin, work) => (
+  replacing(process.versions, 'chrome', '1', () => replacing(globalThis, 'location', { origin }, work))
+);
+
 /** These tests replace globals, and so run one at a time. */
 const exclusiveTests = {
   async 'a page spreads its views over the healthy nodes'() {
@@ -235,7 +240,7 @@ const exclusiveTests = {
       await Promise.all(views.map(view => view.return()));
       return nodes.map(node => node.requests('/v1/stream').length);
     };
-    await replacing(globalThis, 'location', { origin: nodes[0].url }, async () => {
+    await inBrowser(nodes[0].url, async () => {
       deepEqual(await streamsOf(6), [2, 2, 2, 0]);
       deepEqual(await streamsOf(1), [1, 0, 0, 0]);
     });
@@ -244,7 +249,7 @@ const exclusiveTests = {
 
   async 'the error of a page names the limit on connections'() {
     const [node] = await startNodes(1), db = new KissVDB(node.url, { retry_ms: 0 });
-    await replacing(globalThis, 'location', { origin: node.url }, async () => {
+    await inBrowser(node.url, async () => {
       const view = db.view();
       await next(view);
       node.frozen = true;

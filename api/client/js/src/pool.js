@@ -49,6 +49,8 @@ class LivePool {
   /** @type {WeakSet<Bundle>} The bundles whose VACANCY_TIMEOUT has passed. */
   #overdue = new WeakSet();
   #scheduled = false;
+  /** Whether the nodes have been discovered and probed. */
+  #counted = false;
 
   /** @param {Nodes} nodes */
   constructor(nodes) { this.#nodes = nodes; }
@@ -81,8 +83,9 @@ class LivePool {
     this.#scheduled = true;
     setTimeout(async () => {
       let plan = this.#plan(1);
-      // The nodes are probed only if one node is not enough.
-      if (plan.tight) plan = this.#plan(await this.#countNodes());
+      // The nodes are probed only if one node is not enough, and before the members first share a connection.
+      const beginsToShare = !this.#counted && plan.groups.some(group => group.length > 1);
+      if (plan.tight || beginsToShare) plan = this.#plan(await this.#countNodes());
       this.#scheduled = false;
       this.#apply(plan.groups, plan.surplus);
     });
@@ -111,11 +114,11 @@ class LivePool {
   };
 
   /** Returns how many connections the members may take on a number of nodes. Each node keeps one for other requests,
-   *  unless all members could have a connection of their own.
+   *  unless all members could have a connection of their own, or the members have it already.
    *  @param {number} nodes */
   #capacity(nodes) {
     const free = SOCKETS_PER_NODE * nodes - this.#foreign;
-    return Math.max(this.#members.length <= free ? free : free - nodes, 1);
+    return Math.max(this.#members.length <= free ? free : free - nodes, this.#bundles.length, 1);
   }
 
   /** Returns the number of healthy nodes. During an outage, it counts all nodes, because they may return. */
@@ -123,6 +126,7 @@ class LivePool {
     const nodes = this.#nodes;
     this.#members[0].caller.learn();
     const [others, current] = await Promise.all([nodes.healthyOthers([]), nodes.healthy(nodes.current)]);
+    this.#counted = true;
     return others.length + Number(current) || nodes.urls.length;
   }
 
@@ -168,10 +172,13 @@ class LivePool {
     const isDue = (/** @type {Member} */ member) => !waiting.has(member.settings);
     const obsolete = this.#bundles.filter(bundle => !kept.includes(bundle) && isDue(bundle.members[0]));
     const missing = groups.filter((group, i) => !kept[i] && isDue(group[0]));
+    // A busy bundle may have to connect again. If further bundles took its connection, it would stay busy forever.
+    const room = SOCKETS_PER_NODE * Math.max(this.#nodes.usable, 1) - this.#foreign - this.#bundles.length + obsolete.length;
+    const opened = missing.reverse().filter((_, i) => !awaited.length || i < room);
     surplus.filter(isDue).forEach(member => member.end(noRoomError()));
     obsolete.forEach(bundle => bundle.close());
     this.#bundles = this.#bundles.filter(bundle => !obsolete.includes(bundle));
-    this.#bundles.push(...missing.reverse().map(group => new Bundle(group, this.#schedule)));
+    this.#bundles.push(...opened.map(group => new Bundle(group, this.#schedule)));
     if (!this.#members.length) socketWatchers.delete(this.#schedule);
   }
 }

@@ -12,9 +12,17 @@ const openStreams = new Map();
 /** @type {Set<() => void>} The functions to call when a stream occupies a connection. */
 export const socketWatchers = new Set();
 
+/** Returns whether a browser sends the requests. Deno, and Node with jsdom, may have a location too. A page in Electron or
+ *  NW.js has both Node and a browser. */
+function isBrowser() {
+  const { location, Deno, process } = /** @type {any} */ (globalThis);
+  const { node, chrome, chromium } = process?.versions ?? {};
+  return Boolean(location && !Deno && (!node || chrome || chromium));
+}
+
 /** Returns whether the limit applies to a node.
  *  @type {(node: Node) => boolean} */
-export function hasFewSockets({ url }) { return globalThis.location !== undefined && url.startsWith('http:'); }
+export function hasFewSockets({ url }) { return isBrowser() && url.startsWith('http:'); }
 
 /** Returns how many of a node's limited connections the streams of this page occupy.
  *  @type {(node: Node) => number} */
