@@ -2,7 +2,7 @@
 // the tokens through localStorage, where they stay until the user signs out.
 
 // @ts-ignore: The library and its types are absent until "npm install" has run.
-import { ErrorResponse, User, UserManager, WebStorageStateStore } from 'oidc-client-ts';
+import { ErrorResponse, InMemoryWebStorage, User, UserManager, WebStorageStateStore } from 'oidc-client-ts';
 
 /**
  * @typedef {object} Provider may have further settings of the library's UserManager
@@ -15,11 +15,11 @@ import { ErrorResponse, User, UserManager, WebStorageStateStore } from 'oidc-cli
 const PAGE = location.origin + location.pathname;
 /** The lock that a tab holds while it replaces the tokens, because a refresh token may be valid only once. */
 const LOCK = 'signin';
-/** The item of localStorage that changes at each sign-out, so that a renewal which is under way cannot undo it. */
-const SIGN_OUT = 'signout';
-/** The errors of RFC 6749 with which a provider refuses a renewal. They end the session, and any other error is an outage. */
+/** The errors of RFC 6749 and OpenID Connect with which a provider refuses a renewal. They end the session, and any other
+ *  error is an outage. */
 const REFUSALS = [
   'invalid_request', 'invalid_client', 'invalid_grant', 'unauthorized_client', 'unsupported_grant_type', 'invalid_scope',
+  'access_denied', 'login_required', 'interaction_required', 'consent_required', 'account_selection_required',
 ];
 /** The time that a change of localStorage gets to reach the other tabs. A lock alone can overtake it. */
 const SPREAD_MS = 250;
@@ -78,7 +78,6 @@ export class Session {
    *  @returns {Promise<void>} */
   async signOut() {
     const id_token_hint = (await this.#user())?.id_token;
-    localStorage.setItem(SIGN_OUT, crypto.randomUUID());
     await this.#forget();
     const manager = new UserManager(this.#settings);
     const endpoint = await manager.metadataService.getEndSessionEndpoint()
@@ -107,15 +106,27 @@ export class Session {
 
   /** Replaces the tokens unless another tab has done so, or removes them if the user's session is over. */
   async #renew() {
-    const signOut = localStorage.getItem(SIGN_OUT), user = await this.#user();
+    const user = await this.#user();
     if (!user || !this.#isDue(user)) return;
-    const renewed = !user.refresh_token ? user : await this.#manager.signinSilent().catch((/** @type {any} */ error) => {
+    const renewed = user.refresh_token ? await this.#refresh(user) : user;
+    const hasExpired = renewed?.id_token === user.id_token && user.profile.exp * 1000 < Date.now() + CLOCK_SKEW_MS;
+    // A sign-out or a sign-in may have happened meanwhile, and must not be undone.
+    if ((await this.#user())?.id_token !== user.id_token) return;
+    if (!renewed || hasExpired) await this.#forget();
+    else await this.#manager.storeUser(renewed);
+    await new Promise(resolve => setTimeout(resolve, SPREAD_MS));
+  }
+
+  /** Returns the user with fresh tokens, or null if the provider refuses them. It leaves the stored user as it is.
+   *  @type {(user: User) => Promise<User | null>} */
+  async #refresh(user) {
+    const userStore = new WebStorageStateStore({ store: new InMemoryWebStorage() });
+    const manager = new UserManager({ ...this.#settings, userStore });
+    await manager.storeUser(user);
+    return manager.signinSilent().catch((/** @type {any} */ error) => {
       const isRefusal = error instanceof ErrorResponse && REFUSALS.includes(error.error ?? '');
       return isRefusal ? null : failure(UNAVAILABLE)(error);
     });
-    const hasExpired = renewed?.id_token === user.id_token && user.profile.exp * 1000 < Date.now() + CLOCK_SKEW_MS;
-    if (!renewed || hasExpired || localStorage.getItem(SIGN_OUT) !== signOut) await this.#forget();
-    await new Promise(resolve => setTimeout(resolve, SPREAD_MS));
   }
 
   async #forget() {
