@@ -180,6 +180,15 @@ func (p console) filterTimes() {
 	})
 	p.Expect(pagePlan+".then(plan => plan.includes('by_time') && !plan.includes('SCAN'))", "true")
 
+	p.exec(`CREATE TABLE zoned_times(id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO zoned_times(at) VALUES
+		('2021-05-01T10:00:00+0000'), ('2021-05-01T12:00:00.000+0200'), ('2021-05-01T10:00:00 UTC')`)
+	p.openTable("zoned_times")
+	p.tryConditions([]rowCondition{
+		{"at", "<", "2021-05-01T11:00", "1,2,3"},
+		{"at", "=", "2021-05-01T10:00:00+0000", "1,2"},
+		{"at", ">", "2021-05-01T09:00", "1,2,3"},
+	})
+
 	p.exec(`CREATE TABLE odd_times(id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO odd_times(at) VALUES
 		('2021-05-01 10:00:00.123100'), ('2021-05-01 10:00:00.123400'), ('2021-05-01T12:00:00.1236+02:00'), (1619863200123600),
 		(1619863200123600001), ('2021-05-01 10:00:00.999900'), ('9999-12-31'), ('2021-03-02'), (20310501), (1619863200000)`)

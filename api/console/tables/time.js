@@ -135,9 +135,12 @@ export function compareTimes(c, symbol, time, params) {
   const last = takesLater ? "':'" : text(`${textOf(time.ms + DAY).slice(0, 10)}~`);
   // SQLite keeps only milliseconds, so the fraction of a second is read from the text.
   const seconds = Math.floor(time.ms / 1e3), fraction = `iif(substr(${c}, 20, 1) = '.', substr(${c}, 20), 0)`;
-  const asTime = `(unixepoch(${c}), round(${fraction} * 1e9)) ${symbol} `
+  // SQLite reads a zone only if it has a colon.
+  const withColon = `substr(${c}, 1, length(${c}) - 2) || ':' || substr(${c}, -2)`;
+  const stored = `unixepoch(iif(${c} GLOB '*:*[+-][0-9][0-9][0-9][0-9]', ${withColon}, ${c}))`;
+  const asTime = `(${stored}, round(${fraction} * 1e9)) ${symbol} `
     + `(${number(seconds)}, ${number(`${time.ns - nanoseconds(seconds * 1e3)}`)})`;
-  const compared = `iif(unixepoch(${c}) IS NULL, +${c} ${symbol} ${text(time.text)}, ${asTime})`;
+  const compared = `iif(${stored} IS NULL, replace(${c}, 'T', ' ') ${symbol} ${text(time.text)}, ${asTime})`;
   const texts = `${c} >= ${first} AND ${c} < ${last} AND +${c} >= '0' AND ${compared}`;
   return `(${[...numbers, texts].join(' OR ')})`;
 }
