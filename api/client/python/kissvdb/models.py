@@ -356,12 +356,19 @@ def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
 
 def encode_vector(vector: Iterable[Any]) -> str:
     """Return a vector in base64, which is exact and takes a third of the space."""
-    # Iterating over an array of NumPy or PyTorch is much slower than converting it to a list.
-    is_array = getattr(vector, "ndim", 0) == 1 and hasattr(vector, "tolist")
-    values = array("f", cast(Any, vector).tolist() if is_array else vector)
+    if _is_numpy_floats(vector):  # NumPy converts an array much faster than a loop does.
+        return b64encode(cast(Any, vector).astype("<f4").tobytes()).decode()
+    values = array("f", vector)
     if sys.byteorder == "big":
         values.byteswap()
     return b64encode(values.tobytes()).decode()
+
+
+def _is_numpy_floats(value: Any) -> bool:
+    """Report whether a value is a plain, one-dimensional array of floating-point numbers."""
+    numpy = sys.modules.get("numpy")
+    is_plain = type(value) is getattr(numpy, "ndarray", None)
+    return is_plain and value.ndim == 1 and value.dtype.kind == "f"
 
 
 def put_options(
@@ -497,8 +504,21 @@ def read_point(data: Dict[str, Any]) -> Point:
 
 
 def read_hits(data: Dict[str, Any]) -> List[Hit]:
-    optional = ("vector", "vector_score", "text_score")
-    return [Hit(h["id"], h["score"], h["meta"], *map(h.get, optional)) for h in data["hits"]]
+    return [_read_hit(hit) for hit in data["hits"]]
+
+
+def _read_hit(data: Dict[str, Any]) -> Hit:
+    # The constructor of a frozen class would take longer than the parsing of the response.
+    hit = object.__new__(Hit)
+    vars(hit).update(
+        id=data["id"],
+        score=data["score"],
+        meta=data["meta"],
+        vector=data.get("vector"),
+        vector_score=data.get("vector_score"),
+        text_score=data.get("text_score"),
+    )
+    return hit
 
 
 def read_collection(data: Dict[str, Any]) -> Collection:

@@ -103,6 +103,8 @@ class Nodes(ForkSafe):
         or else the next in turn.
         """
         with self._lock:
+            if len(self._all) == 1:
+                return self._all[0], not self._all[0].down
             best = self._best_rank()
             eligible = [e for e in self._all if e.rank() is best]
             healthy = not eligible[0].down
