@@ -111,6 +111,7 @@ func plan(bin string, in inputs, s size) []table {
 		}},
 		{"embeddings", "", []command{p.bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
 		{"vectors", vectorFile, []command{p.cluster("^BenchmarkVectors$", s.runs, s.keys)}},
+		{"stores", vectorFile, []command{p.realModels("^BenchmarkStores$")}},
 		{"ask", "", []command{p.ask("^(uploads|embedded)$", s.keys)}},
 		// The two programs take turns, because the speed of a machine drifts.
 		{"release", "", slices.Repeat([]command{p.ask("^(embedded|release)$/^(build|question)$", s.keys/5)}, s.runs)},
