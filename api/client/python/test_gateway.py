@@ -93,6 +93,7 @@ class Gateway(ThreadingHTTPServer):
 class Name(str, Enum):
     USERS = "enum-users"
     ANN = "enum-ann"
+    CLUSTER = "/v1/cluster"
 
 
 class Revision(int, Enum):
@@ -156,6 +157,7 @@ class GatewayTest(GatewayCase):
         db.using(key=Name.ANN).put(Name.ANN, 1, if_revision=Revision.ABSENT)
         self.assertEqual([item.key for item in db.list(Name.ANN)], ["enum-ann"])
         self.assertEqual(len(next(db.view(collection=Name.USERS)).items), 1)
+        self.assertIn("members", db.call("GET", Name.CLUSTER))
         for exchange in self.gateway.seen:
             self.assertNotIn("Name.", exchange.path + str(exchange.headers))
 

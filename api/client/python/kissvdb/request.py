@@ -95,7 +95,8 @@ class Request:
         """Return the path with the query string."""
         query = query_values(self.query)
         pairs = [f"{escape(str(name))}={escape(text)}" for name, text in query.items()]
-        return f"{self.path}?{'&'.join(pairs)}" if pairs else self.path
+        at = as_text(self.path)
+        return f"{at}?{'&'.join(pairs)}" if pairs else at
 
     def has_sql_call(self) -> bool:
         """Report whether a statement is a CALL. Parsing the request covers `Client.call` too."""
