@@ -8,6 +8,7 @@ from contextlib import closing
 from uuid import UUID
 
 from kissvdb import AsyncClient, Client, InvalidRequest, Point, Put, dbapi
+from kissvdb.models import encode_vector
 
 try:
     import numpy
@@ -113,6 +114,10 @@ class NumPyTest(ArgumentTest):
             self.assertEqual(len(list(docs.find(limit=two))), 2)
             with db.lock("options", minute, timeout=minute) as lock:
                 self.assertFalse(lock.wait_lost(numpy.float32(0.01)))
+
+    def test_vector_is_rounded_in_any_error_state(self):
+        with numpy.errstate(all="raise"):
+            self.assertEqual(encode_vector(numpy.array([1e-60, 1])), encode_vector([0, 1]))
 
     def test_times_do_not_become_numbers(self):
         for value in (numpy.datetime64(1, "ns"), numpy.timedelta64(1, "ns")):

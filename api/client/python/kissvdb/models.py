@@ -357,7 +357,8 @@ def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
 def encode_vector(vector: Iterable[Any]) -> str:
     """Return a vector in base64, which is exact and takes a third of the space."""
     if _is_numpy_floats(vector):  # NumPy converts an array much faster than a loop does.
-        return b64encode(cast(Any, vector).astype("<f4").tobytes()).decode()
+        with sys.modules["numpy"].errstate(all="ignore"):  # Rounding is no error.
+            return b64encode(cast(Any, vector).astype("<f4").tobytes()).decode()
     values = array("f", vector)
     if sys.byteorder == "big":
         values.byteswap()
