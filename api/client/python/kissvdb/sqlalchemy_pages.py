@@ -11,6 +11,7 @@ from .dbapi.values import size_of
 MAX_REQUEST_BYTES = 16 << 20  # the nodes' default MAX_BODY_BYTES
 MAX_RETURNED_BYTES = 4 << 20  # what a write may return on nodes of every version
 BYTES_PER_VALUE = 8  # what each returned value counts besides its text or blob
+REQUEST_BYTES_PER_VALUE = 32  # room for a placeholder, the punctuation, and a number's digits
 
 # A statement may return all that it inserts, and can be retried only if that is at most 1 MiB.
 PAGE_BYTES = 1 << 19
@@ -39,7 +40,7 @@ def page_size(rows: Sequence[Sequence[Any]], wanted: int, returned: Collection[i
 
 def _fits(page: Sequence[Sequence[Any]], returned: Collection[int]) -> bool:
     """Return whether a page is within the limits on a request and on its result."""
-    request = sum(_encoded_size(value) for row in page for value in row)
+    request = sum(_encoded_size(value) + REQUEST_BYTES_PER_VALUE for row in page for value in row)
     result = sum(size_of(row[i]) + BYTES_PER_VALUE for row in page for i in returned)
     return request <= MAX_REQUEST_BYTES and result <= MAX_RETURNED_BYTES
 
