@@ -1353,11 +1353,11 @@ const openStreams = new Map();
 const socketWatchers = new Set();
 
 /** Returns whether a browser sends the requests. Deno, and Node with jsdom, may have a location too. A page in Electron or
- *  NW.js has both Node and a browser. */
+ *  NW.js has both Node and a browser. A page's polyfill of `process` may name a version of Node, but lacks its tag. */
 function isBrowser() {
   const { location, Deno, process } = /** @type {any} */ (globalThis);
-  const { node, chrome, chromium } = process?.versions ?? {};
-  return Boolean(location && !Deno && (!node || chrome || chromium));
+  const isNode = process?.[Symbol.toStringTag] === 'process', { chrome, chromium } = process?.versions ?? {};
+  return Boolean(location && !Deno && (!isNode || chrome || chromium));
 }
 
 /** Returns whether the limit applies to a node.

@@ -128,6 +128,14 @@ const tests = {
     equal(open.size, 6);
   },
 
+  async 'queries share connections on a page whose polyfill of process names a version of Node'() {
+    const real = process;
+    globalThis.process = { versions: { node: '22.14.0' } };
+    const cells = watchCells(connect(), 6);
+    await started(cells).finally(() => { globalThis.process = real; });
+    equal(open.size, 4);
+  },
+
   async 'a query that comes or goes reopens one connection, and repeats no result'() {
     const db = connect(), cells = watchCells(db, 40);
     await started(cells);
