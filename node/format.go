@@ -41,8 +41,8 @@ type formats struct {
 
 	// atFloor is set once the log has reached record.FormatFloor, so that later writes need not lock the store.
 	atFloor atomic.Bool
-	// silence is set if a member that may be outdated has not answered the last poll. Writes then leave the polls to
-	// discover, because each of them might have to wait for a timeout.
+	// silence is set if any member has not answered the last poll, and some member may be outdated. Writes then leave
+	// the polls to discover, because each of them might have to wait for a timeout.
 	silence atomic.Bool
 	// wasReady is set once raise has run to its end.
 	wasReady atomic.Bool
@@ -229,7 +229,7 @@ type support int
 const (
 	supported   support = iota // All members understand the format.
 	unsupported                // A member has just reported an older format.
-	uncertain                  // The members that may not understand the format have not answered.
+	uncertain                  // No member has just reported an older format, but some may have one.
 )
 
 // newestSupport finds out whether all members understand record.FormatVersioned. It does not wait for a member
@@ -264,7 +264,8 @@ func (f *formats) poll(ctx context.Context) ([]replication.MemberStatus, error) 
 		}
 	}
 	if ctx.Err() == nil { // A canceled poll says nothing about the members.
-		f.silence.Store(slices.ContainsFunc(f.below(members, record.FormatVersioned), silent))
+		upgrading := len(f.below(members, record.FormatVersioned)) > 0
+		f.silence.Store(upgrading && slices.ContainsFunc(members, silent))
 	}
 	return members, nil
 }

@@ -121,6 +121,29 @@ func TestReadinessEndsUpgrade(t *testing.T) {
 	expectNewestFormat(others[0])
 }
 
+// TestSilentUpgradedMember checks that writes stop waiting for a silent member that is known to be upgraded, while
+// an outdated member answers.
+func TestSilentUpgradedMember(t *testing.T) {
+	t.Parallel()
+	var format atomic.Uint64
+	format.Store(record.FormatVersioned - 1)
+	c := harness.StartWithFormat(t, &format)
+	leader, upgraded := c.Members()[0], c.Members()[1]
+	transferLeadership(c, leader.ID)
+	leader.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	upgraded.Pause()
+	defer upgraded.Resume()
+	c.WaitFor("a write that does not wait for a poll", func() error {
+		// A poll of a silent member takes a second.
+		start := time.Now()
+		_, err := leader.Exec(t, "INSERT INTO t VALUES (1)")
+		if took := time.Since(start); err == nil && took > 500*time.Millisecond {
+			return errors.New("the write took " + took.String())
+		}
+		return err
+	})
+}
+
 // TestRefusedPollEndsUpgrade checks that a follower writes the newest format once the last member is upgraded and
 // ready, although it cannot connect to that member, and has not applied the entry that has raised the format.
 func TestRefusedPollEndsUpgrade(t *testing.T) {
