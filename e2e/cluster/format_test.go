@@ -131,16 +131,31 @@ func TestSilentUpgradedMember(t *testing.T) {
 	leader, upgraded := c.Members()[0], c.Members()[1]
 	transferLeadership(c, leader.ID)
 	leader.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
-	upgraded.Pause()
-	defer upgraded.Resume()
+	// Each attempt pauses the member anew, because polls fail at once after some seconds of silence.
 	c.WaitFor("a write that does not wait for a poll", func() error {
-		// A poll of a silent member takes a second.
-		start := time.Now()
-		_, err := leader.Exec(t, "INSERT INTO t VALUES (1)")
-		if took := time.Since(start); err == nil && took > 500*time.Millisecond {
-			return errors.New("the write took " + took.String())
+		// The leader asks all members. It must know that only n3 is outdated.
+		err := leader.Node.UseFormat(c.Context(), record.FormatVersioned)
+		if err == nil {
+			t.Fatal("the leader uses a format that n3 lacks")
 		}
-		return err
+		if !strings.Contains(err.Error(), "update n3 (version") {
+			return err
+		}
+		upgraded.Pause()
+		defer upgraded.Resume()
+		// A poll of a silent member takes a second. Only the first write may wait for one.
+		var took time.Duration
+		for range 2 {
+			start := time.Now()
+			if _, err := leader.Exec(t, "INSERT INTO t VALUES (1)"); err != nil {
+				return err
+			}
+			took = time.Since(start)
+		}
+		if took > 500*time.Millisecond {
+			return errors.New("the second write took " + took.String())
+		}
+		return nil
 	})
 }
 
