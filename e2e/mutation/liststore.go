@@ -279,8 +279,8 @@ var storeMutations = []mutation{
 		name:   "forgotten-pragma",
 		breaks: "a rebuild over libSQL keeps the child rows while other connections turn foreign keys on",
 		file:   "api/hrana/reminder.go",
-		old:    "m.current != nil && m.current.Used",
-		new:    "m.current != nil",
+		old:    "r != nil && (r.Used || r.Owner != 0 && r.Owner == sender)",
+		new:    "r != nil",
 		by:     test("api/hrana", "TestRebuildKeepsChildren"), says: `got "0", want "1"`,
 	},
 }
