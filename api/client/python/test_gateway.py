@@ -8,11 +8,12 @@ import unittest
 import warnings
 from base64 import urlsafe_b64encode
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing
 from enum import Enum
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Callable, List, Set
+from unittest.mock import patch
 from urllib.parse import urlsplit
 
 from kissvdb import AsyncClient, Client, InvalidRequest, Unavailable, UnknownOutcome, dbapi
@@ -189,6 +190,36 @@ class GatewayTest(GatewayCase):
             pass
         with db.using(timeout=20).sql_transaction():
             pass
+
+    @patch("kissvdb.sql.LAST_BEGIN_WAIT", 20)
+    def test_begin_releases_the_lock_that_it_gets_while_its_loop_ends(self) -> None:
+        db, holder = self.client(), ExitStack()
+        sent, released = threading.Event(), threading.Event()
+        holder.callback(released.set)
+        holder.enter_context(db.sql_transaction(timeout=60))
+        release = threading.Timer(0.1, holder.close)
+
+        # The last attempt, which alone has a limit, overtakes the interrupted attempts.
+        def judge(exchange: Exchange) -> int:
+            if "Kiss-Busy-Timeout" in exchange.headers:
+                release.start()
+            elif exchange.path == "/v1/sql/begin":
+                sent.set()
+                released.wait(30)
+            return PASS
+
+        async def leave_waiting() -> "asyncio.Task[Any]":
+            waiter = AsyncClient(self.gateway.url).using(node=self.gateway.url)
+            task = asyncio.create_task(waiter.sql_transaction(timeout=60).__aenter__())
+            await asyncio.to_thread(sent.wait, 30)
+            return task
+
+        self.gateway.judge = judge
+        asyncio.run(leave_waiting())
+        release.join()
+        for _ in range(2):  # The first transaction might overtake the interrupted attempt too.
+            with db.using(timeout=20).sql_transaction():
+                pass
 
     def test_proxy_limits_the_size(self) -> None:
         self.gateway.judge = lambda exchange: 413 if exchange.path == "/v1/tx" else PASS

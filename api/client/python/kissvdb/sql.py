@@ -21,6 +21,9 @@ ROLLBACK_TIMEOUT = 5.0  # If a rollback takes longer, the transaction is left to
 MIN_ROLLBACK_TIMEOUT = 1.0  # A rollback gets this long even if the client's timeout is shorter.
 # How long an abandoned begin request may keep waiting for the write lock before it is withdrawn.
 BEGIN_GRACE = 5.0
+# How long it waits once its event loop ends. An interrupted attempt may still be on its way to the
+# queue, and only an attempt that waits can release a lock that the interrupted attempt gets.
+LAST_BEGIN_WAIT = 0.5
 # How often a query is attempted if nodes interrupt its response, for example to shut down.
 STREAM_ATTEMPTS = 3
 PARSE_TURN = 1 << 18  # Other tasks may run each time that this many bytes of rows are parsed.
@@ -220,9 +223,9 @@ def _abandon(begin: Call) -> None:
     """
 
     async def roll_back(wait: float) -> None:
-        call = begin.repetition(max(wait, MIN_ROLLBACK_TIMEOUT))
+        call = begin.repetition(wait or LAST_BEGIN_WAIT + MIN_ROLLBACK_TIMEOUT)
         if not wait:
-            call.request = replace(call.request, sql=SQLCall(busy_timeout=0))
+            call.request = replace(call.request, sql=SQLCall(busy_timeout=LAST_BEGIN_WAIT))
         with suppress(Error, ValueError):
             id = json.loads(await call.read())["transaction"]
             options = replace(call.options, key="")
@@ -235,7 +238,7 @@ def _abandon(begin: Call) -> None:
 def _clean_up(core: Core, release: Callable[[float], Awaitable[None]], wait: float) -> None:
     """Release the write lock in the background, with a function that may wait some seconds.
 
-    If the event loop ends meanwhile, the function runs once more, without time to wait.
+    If the event loop ends meanwhile, the function runs once more with zero, and must end soon.
     """
 
     async def job() -> None:
