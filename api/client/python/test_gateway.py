@@ -202,7 +202,8 @@ class GatewayTest(GatewayCase):
         # The last attempt, which alone has a limit, overtakes the interrupted attempts.
         def judge(exchange: Exchange) -> int:
             if "Kiss-Busy-Timeout" in exchange.headers:
-                release.start()
+                if release.ident is None:  # The client may retry, for example in an election.
+                    release.start()
             elif exchange.path == "/v1/sql/begin":
                 sent.set()
                 released.wait(30)
