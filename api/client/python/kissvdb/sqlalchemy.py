@@ -66,6 +66,9 @@ class Compiler(SQLiteCompiler):
 class ExecutionContext(SQLiteExecutionContext):
     """Prepares a statement: takes the write lock if it needs that, and sizes its batches."""
 
+    # SQLAlchemy's types for these attributes cover all kinds of statements, not only inserts.
+    compiled: Any
+    parameters: Any
     execution_options: Any
 
     def pre_exec(self) -> None:
