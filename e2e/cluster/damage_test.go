@@ -199,21 +199,26 @@ func TestScrubFindsDamage(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3, harness.SmallLogs(scrubOften))
 	n := c.Followers()[0]
-	const writes = harness.SnapshotEntries + 20
 	const block = "\x28\xb5\x2f\xfd" // the magic number of a zstd frame
 	corrupt := map[string]func(){
 		"an old event":        func() { flipBit(t, glob(n, "events", "*.zst")[0], block) },
 		"the newest snapshot": func() { flipBit(t, glob(n, "raft", "snapshots", newestSnapshot(n), "data")[0], block) },
-		"an entry of the log": func() { flipBit(t, glob(n, "raft", "log", "*.wal")[0], fmt.Sprint("an entry of the log ", writes-1)) },
+		"an entry of the log": func() {
+			n.MustSet("k", "easy to find")
+			flipBit(t, glob(n, "raft", "log", "*.wal")[0], "easy to find")
+		},
 	}
 	for what, do := range corrupt {
-		for i := range writes {
+		for i := range harness.SnapshotEntries + 20 {
 			n.MustSet(fmt.Sprint(what, " ", i), "v")
 		}
-		c.WaitFor("a full segment, and a snapshot after which no other is due", func() error {
+		// The next snapshot must be far from due. Checksums and elections add entries of their own, and a snapshot
+		// that they trigger would replace the damaged snapshot before the node has read it.
+		c.WaitFor("a full segment, and a recent snapshot", func() error {
 			var term, index uint64
 			_, err := fmt.Sscanf(newestSnapshot(n), "%d-%d-", &term, &index)
-			if err != nil || index+harness.SnapshotEntries <= n.Node.Progress().AppliedIndex || len(glob(n, "events", "*.zst")) < 2 {
+			if err != nil || index+harness.SnapshotEntries/2 <= n.Node.Progress().AppliedIndex || len(glob(n, "events", "*.zst")) < 2 {
+				n.MustSet("filler", "v")
 				return fmt.Errorf("snapshot of entry %d of %d: %w", index, n.Node.Progress().AppliedIndex, harness.ErrNotYet)
 			}
 			return nil
