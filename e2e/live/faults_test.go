@@ -135,6 +135,23 @@ func (r *run) installSnapshot() {
 	r.tracef("-- leave %s behind", r.victim.ID)
 	r.cluster.Partition(r.victim)
 	r.rounds(3)
+	// A message that the leader has assembled before the first compaction may still arrive when the partition heals,
+	// and bring the follower up to date. It cannot contain the entries that the second compaction deletes.
+	r.compactLogs()
+	r.compactLogs()
+	installs := &r.logs[r.victim.ID].installs
+	before := installs.Load()
+	r.cluster.Heal(r.victim)
+	clienttest.WaitFor(r.t, "the follower to install a snapshot", func() error {
+		if installs.Load() == before {
+			return errors.New("its log reports none")
+		}
+		return nil
+	})
+}
+
+// compactLogs appends an entry, and writes keys until all nodes but the victim have deleted that entry.
+func (r *run) compactLogs() {
 	mark, err := r.healthy().Checksum(r.t.Context())
 	r.must(err)
 	clienttest.WaitFor(r.t, "the other nodes to compact their logs", func() error {
@@ -145,15 +162,6 @@ func (r *run) installSnapshot() {
 			if last := r.logs[m.ID].compacted.Load(); m != r.victim && last < mark.Index {
 				return fmt.Errorf("%s has deleted its entries up to %d, want %d", m.ID, last, mark.Index)
 			}
-		}
-		return nil
-	})
-	installs := &r.logs[r.victim.ID].installs
-	before := installs.Load()
-	r.cluster.Heal(r.victim)
-	clienttest.WaitFor(r.t, "the follower to install a snapshot", func() error {
-		if installs.Load() == before {
-			return errors.New("its log reports none")
 		}
 		return nil
 	})
