@@ -4,8 +4,10 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -34,6 +36,10 @@ func TestNumPy(t *testing.T) {
 func runUnittest(t *testing.T, nodes int, python string, modules ...string) {
 	cluster := clienttest.Start(t, nodes, clienttest.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
+		// These tests inject no faults, and some expect the error of a first attempt. If the load of other tests
+		// caused an election, the client would repeat a request, and could get a different error.
+		Hooks:  func(_ string, h *node.Hooks) { h.Heartbeat = 5 * time.Second },
+		Logger: harness.NewLog(t).Logger(),
 	})
 	cmd := exec.CommandContext(t.Context(), python, append([]string{"-W", "ignore", "-m", "unittest"}, modules...)...)
 	cmd.Dir = clientDir + "python"
