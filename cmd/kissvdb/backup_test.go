@@ -16,11 +16,10 @@ func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	temp := t.TempDir()
 	old, file := filepath.Join(temp, "old"), filepath.Join(temp, "monday.backup")
-	serve := func(dir string) (*running, string) {
-		node, port := serveOnFreePort(t, "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")
-		return node, port
+	serve := func(t *testing.T, dir string) (*running, string) {
+		return serveOnFreePort(t, "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")
 	}
-	node, port := serve(old)
+	node, port := serve(t, old)
 	put := func(key string) {
 		if status, answer := request(t, "PUT", "http://127.0.0.1:"+port+"/v1/state/"+key, `{"value":1}`); status != 200 {
 			t.Fatal(answer)
@@ -102,7 +101,7 @@ func TestBackupAndRestore(t *testing.T) {
 			if code != exitOK || !strings.Contains(stdout, "restored up to offset ") {
 				t.Fatalf("exit %d, %q, %q", code, stdout, stderr)
 			}
-			_, port := serve(dir)
+			_, port := serve(t, dir)
 			for key, want := range map[string]int{"early": 200, "late": c.late} {
 				if status, answer := request(t, "GET", "http://127.0.0.1:"+port+"/v1/state/"+key, ""); status != want {
 					t.Errorf("%s: %d %s, want %d", key, status, answer, want)
