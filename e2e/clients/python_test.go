@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -38,8 +37,7 @@ func runUnittest(t *testing.T, nodes int, python string, modules ...string) {
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
 		// These tests inject no faults, and some expect the error of a first attempt. If the load of other tests
 		// caused an election, the client would repeat a request, and could get a different error.
-		Hooks:  func(_ string, h *node.Hooks) { h.Heartbeat = 5 * time.Second },
-		Logger: harness.NewLog(t).Logger(),
+		Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 5 * time.Second },
 	})
 	cmd := exec.CommandContext(t.Context(), python, append([]string{"-W", "ignore", "-m", "unittest"}, modules...)...)
 	cmd.Dir = clientDir + "python"
