@@ -134,10 +134,10 @@ func (r *run) installSnapshot() {
 	r.victim = choose(r.random, r.cluster.Followers())
 	r.tracef("-- leave %s behind", r.victim.ID)
 	r.cluster.Partition(r.victim)
-	r.rounds(3)
-	// A message that the leader has assembled before the first compaction may still arrive when the partition heals,
-	// and bring the follower up to date. It cannot contain the entries that the second compaction deletes.
+	// A message that the leader has assembled before the first compaction may still arrive when the partition heals.
+	// It cannot contain the writes after that compaction, so only a snapshot can bring them to the follower.
 	r.compactLogs()
+	r.rounds(3)
 	r.compactLogs()
 	installs := &r.logs[r.victim.ID].installs
 	before := installs.Load()
