@@ -217,10 +217,10 @@ func TestVectorInstall(t *testing.T) {
 	checkSameSearches(c, "docs", offset, rnd)
 }
 
-// newestSnapshot names the newest snapshot on the member's disk.
+// newestSnapshot names the newest finished snapshot on the member's disk.
 func newestSnapshot(m *harness.Member) string {
 	m.T().Helper()
-	found, err := filepath.Glob(filepath.Join(m.Config.Dir, "raft", "snapshots", "*", "meta.json"))
+	found, err := filepath.Glob(filepath.Join(m.Config.Dir, "raft", "snapshots", "*[0-9]", "meta.json"))
 	m.Must(err)
 	newest, index := "", uint64(0)
 	for _, path := range found {
@@ -304,11 +304,10 @@ func TestVectorVacuumOffline(t *testing.T) {
 	c.WaitApplied(offset)
 	stopped := c.Followers()[0]
 	c.WaitFor("a snapshot", func() error {
-		found, err := filepath.Glob(filepath.Join(stopped.Config.Dir, "raft", "snapshots", "*", "meta.json"))
-		if err == nil && len(found) == 0 {
-			err = harness.ErrNotYet
+		if newestSnapshot(stopped) == "" {
+			return harness.ErrNotYet
 		}
-		return err
+		return nil
 	})
 	if _, err := offline.Vacuum(c.Context(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs"); err == nil {
 		t.Error("it vacuumed the folder of a running node")
