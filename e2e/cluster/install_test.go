@@ -54,16 +54,18 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 func TestReadsDuringInstall(t *testing.T) {
 	t.Parallel()
 	install := stalledInstall{once: new(sync.Once), stalled: make(chan struct{}), resume: make(chan struct{})}
-	// truncated is set once the leader has truncated its log.
-	var truncated atomic.Bool
-	options := harness.SmallLogs()
+	var truncated atomic.Uint64 // the last index that the leader has deleted from its log
+	// The stream history must retain all events that the follower misses.
+	options := harness.SmallLogs(func(cfg *node.Config) { cfg.Events.SegmentBytes = 1 << 20 })
 	shorten := options.Hooks
 	options.Hooks = func(id string, h *node.Hooks) {
 		shorten(id, h)
 		switch id {
 		case "n1":
 			h.Failpoint = func(p failpoint.Point) error {
-				truncated.CompareAndSwap(false, p.Name == failpoint.AfterTruncate)
+				if p.Name == failpoint.AfterTruncate {
+					truncated.Store(p.Index)
+				}
 				return nil
 			}
 		case "n3":
@@ -86,9 +88,20 @@ func TestReadsDuringInstall(t *testing.T) {
 	c.Must(err)
 
 	c.Partition(away)
-	for i := 0; i < 4*harness.SnapshotEntries || !truncated.Load(); i++ {
-		leader.MustSet("k", fmt.Sprint(i))
+	// One message of the leader may still arrive when the partition heals. The follower needs a snapshot only if the
+	// leader has also deleted the entry after that message.
+	const messageEntries = 128 // consensus.ReadEntries
+	beyond := leader.Node.Progress().LastIndex + messageEntries + 1
+	var last uint64
+	for i := range messageEntries + 2*harness.SnapshotEntries {
+		last = leader.MustSet("k", fmt.Sprint(i))
 	}
+	c.WaitFor("the leader to truncate its log", func() error {
+		if index := truncated.Load(); index < beyond {
+			return fmt.Errorf("it has deleted the entries up to %d, want %d", index, beyond)
+		}
+		return nil
+	})
 	c.Heal(away)
 	select {
 	case <-install.stalled:
@@ -115,7 +128,9 @@ func TestReadsDuringInstall(t *testing.T) {
 	}()
 	resume()
 	c.Must(<-waiting)
-	if e, err := stream.Next(); err != nil || e.ID != offset+1 {
-		t.Errorf("the stream continues with %+v, %v", e, err)
+	for want := offset + 1; want <= last; want++ {
+		if e, err := stream.Next(); err != nil || e.ID != want || e.Type == "gap" {
+			t.Fatalf("the stream continues with %+v, %v, want event %d", e, err, want)
+		}
 	}
 }

@@ -229,7 +229,7 @@ func (s *Log) deleteRange(first, last uint64) error {
 	if n, err := s.monotonicLog.LastIndex(); err == nil && cut {
 		s.end.Store(n)
 	}
-	s.failpoint.Pass(failpoint.Point{Name: failpoint.AfterTruncate})
+	s.failpoint.Pass(failpoint.Point{Name: failpoint.AfterTruncate, Index: last})
 	return nil
 }
 
