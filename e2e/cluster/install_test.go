@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -88,20 +87,23 @@ func TestReadsDuringInstall(t *testing.T) {
 	c.Must(err)
 
 	c.Partition(away)
-	// One message of the leader may still arrive when the partition heals. The follower needs a snapshot only if the
-	// leader has also deleted the entry after that message.
-	const messageEntries = 128 // consensus.ReadEntries
-	beyond := leader.Node.Progress().LastIndex + messageEntries + 1
+	// A message that the leader has assembled before the first truncation may still arrive when the partition heals.
+	// The second truncation deletes an entry that this message cannot contain, so the follower needs a snapshot.
 	var last uint64
-	for i := range messageEntries + 2*harness.SnapshotEntries {
-		last = leader.MustSet("k", fmt.Sprint(i))
-	}
-	c.WaitFor("the leader to truncate its log", func() error {
-		if index := truncated.Load(); index < beyond {
-			return fmt.Errorf("it has deleted the entries up to %d, want %d", index, beyond)
+	for range 2 {
+		next := leader.Node.Progress().LastIndex + 1
+		for range 2 * harness.SnapshotEntries {
+			last = leader.MustSet("k", "v")
 		}
-		return nil
-	})
+		c.WaitFor("the leader to truncate its log", func() error {
+			if truncated.Load() >= next {
+				return nil
+			}
+			// An attempt to send a snapshot can hold back a truncation, which only the next snapshot repeats.
+			last = leader.MustSet("k", "v")
+			return harness.ErrNotYet
+		})
+	}
 	c.Heal(away)
 	select {
 	case <-install.stalled:

@@ -40,7 +40,7 @@ const (
 	BeforeSync Name = "before-sync"
 	// AfterSync is reached after the file at Point.Path was synced.
 	AfterSync Name = "after-sync"
-	// AfterTruncate is reached after entries up to Point.Index were deleted from the log.
+	// AfterTruncate is reached after a range of entries that ends at Point.Index was deleted from the log.
 	AfterTruncate Name = "after-truncate"
 	// StableWrite is reached when Point.Key is written to the first of the stable store's two files, but
 	// not yet to the second. If the Hook returns an error, the write fails.
