@@ -134,8 +134,9 @@ func (r *run) installSnapshot() {
 	r.victim = choose(r.random, r.cluster.Followers())
 	r.tracef("-- leave %s behind", r.victim.ID)
 	r.cluster.Partition(r.victim)
-	// A message that the leader has assembled before the first compaction may still arrive when the partition heals.
-	// It cannot contain the writes after that compaction, so only a snapshot can bring them to the follower.
+	// A message that the leader has assembled before the first compaction may still arrive when the partition heals,
+	// so a second compaction follows. The follower may install either snapshot, so SQL writes precede both.
+	r.rounds(3)
 	r.compactLogs()
 	r.rounds(3)
 	r.compactLogs()
