@@ -127,8 +127,8 @@ func (r *run) partition() {
 	r.cluster.Heal(r.victim)
 }
 
-// installSnapshot cuts off a follower until it needs a snapshot. The last entries write only keys, so that nothing but
-// the snapshot can wake the follower's live queries.
+// installSnapshot cuts off a follower until it needs a snapshot. The last entries write only keys, so if the follower
+// installs the second snapshot, nothing else can wake its live queries.
 func (r *run) installSnapshot() {
 	r.cluster.WaitApplied(r.db.Offset()) // A leader keeps its log for a follower that is still catching up.
 	r.victim = choose(r.random, r.cluster.Followers())
