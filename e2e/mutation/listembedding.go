@@ -32,6 +32,6 @@ var embeddingMutations = []mutation{
 		file:   "node/embedding/builder.go",
 		old:    "min(b.position, b.queue.done())",
 		new:    "b.position",
-		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 1 --seeds 1 --faults kill,pause"}, says: "FAIL  once ready",
+		by:     check{pkg: "e2e/chaos", args: "--simulate --seed 5 --seeds 5 --faults kill,pause"}, says: "FAIL  once ready",
 	},
 }

@@ -241,7 +241,7 @@ var storeMutations = []mutation{
 		file:   "fsm/sqltx/scheduler.go",
 		old:    "	if !s.cursor.required {\n",
 		new:    "	if r.Format = record.FormatScheduled - 1; s != nil {\n",
-		by:     generator, says: "the results differ",
+		by:     generator, says: "the results differ|the checksums differ",
 	},
 	{
 		name:   "stale-views",

@@ -10,21 +10,16 @@ import (
 )
 
 func TestClockStatementsTickTogether(t *testing.T) {
-	store, err := sqlite.Open(sqlite.Config{Open: true, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
+	store := openStore(t)
 	statements := []Statement{
 		{SQLStatement: record.SQLStatement{SQL: []byte("SELECT unixepoch() AS a")}},
 		{SQLStatement: record.SQLStatement{SQL: []byte("SELECT unixepoch() AS b")}},
 	}
-	encoding := Encoding{Encode: func(res *record.SQLResult, _ int) []byte { return fmt.Append(nil, res.Rows[0][0].Int) }}
 	for _, viewers := range []int{1, 2} {
 		hub := NewHub(sqlite.MaxLiveBytes)
 		var q *Query
 		for range viewers {
-			q = hub.Open(statements, encoding)
+			q = hub.Open(statements, firstInteger)
 		}
 		executeAt(t, store, q, 1000)
 		// The second result is younger than the first, as it is after a write to its table.
@@ -34,6 +29,20 @@ func TestClockStatementsTickTogether(t *testing.T) {
 			t.Errorf("with %d viewers, the tick has the results %s, want [2 2]", viewers, got)
 		}
 	}
+}
+
+// firstInteger encodes only the first value of a result.
+var firstInteger = Encoding{Encode: func(res *record.SQLResult, _ int) []byte { return fmt.Append(nil, res.Rows[0][0].Int) }}
+
+// openStore returns an empty database in memory.
+func openStore(t *testing.T) *sqlite.Store {
+	t.Helper()
+	store, err := sqlite.Open(sqlite.Config{Open: true, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { store.Close() })
+	return store
 }
 
 // executeAt runs q with the given time of day in Unix ms.
