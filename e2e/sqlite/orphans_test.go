@@ -236,8 +236,7 @@ func sendFirstWrite(t *testing.T, p *harness.Process, timeout time.Duration) {
 }
 
 // TestPauseAfterOrphans checks that the transactions of a dead process delay a write by at most one idle timeout and
-// two seconds. The write lock becomes free just after the death, so that one of them usually gets it. If the process was
-// the leader, that delay begins after the failover, which has its own limit.
+// two seconds. The write lock becomes free just after the death, so that one of them usually gets it.
 func TestPauseAfterOrphans(t *testing.T) {
 	if !*orphanPauses {
 		t.Skip("needs -orphan-pauses")
@@ -267,10 +266,6 @@ func TestPauseAfterOrphans(t *testing.T) {
 	}
 }
 
-// maxFailover limits the replacement of a leader. A leader that freezes before it has answered its first ping is
-// suspected only after 1.3 s.
-const maxFailover = 2 * time.Second
-
 func (o orphanage) measure(t *testing.T) {
 	c := harness.StartProcesses(t, 3, "--sqlite-enabled")
 	leader, followers := c.Roles()
@@ -278,6 +273,9 @@ func (o orphanage) measure(t *testing.T) {
 	switch o.victim {
 	case "leader":
 		victim, writer = leader, followers[0]
+		// Followers need a second longer to suspect a leader that has not yet answered their first ping. That ping is due
+		// 50 ms after the election, and no metric or log message reports it.
+		time.Sleep(500 * time.Millisecond)
 	case "non-voter":
 		leader.Run("cluster", "add", victim.ID, victim.Peer(), "--non-voter", "--endpoints", leader.URL)
 	}
@@ -295,18 +293,11 @@ func (o orphanage) measure(t *testing.T) {
 	died := time.Now()
 	o.fail(victim)
 	holder.want(writer.Client, "commit", "", "200")
-	var failover time.Duration
-	if o.victim == "leader" {
-		failover = time.Since(died).Round(10 * time.Millisecond)
-	}
 	_, err := writer.Exec(t, "INSERT INTO t VALUES (1)")
 	pause := time.Since(died).Round(10 * time.Millisecond)
-	t.Logf("SQL writes have paused for %v, including %v for a failover", pause, failover)
-	if failover > maxFailover {
-		t.Errorf("the failover may take %v", maxFailover)
-	}
-	if limit := o.timeout + 2*time.Second; err != nil || pause-failover > limit {
-		t.Errorf("the orphans may delay the write by %v; the write has the error %v", limit, err)
+	t.Logf("SQL writes have paused for %v", pause)
+	if limit := o.timeout + 2*time.Second; err != nil || pause > limit {
+		t.Errorf("the pause may take %v; the write has the error %v", limit, err)
 	}
 	if victim.Up() {
 		victim.Kill()
