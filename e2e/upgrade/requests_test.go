@@ -19,7 +19,7 @@ import (
 )
 
 // releaseFormat is the newest record format of the last release.
-const releaseFormat = 14
+const releaseFormat = 15
 
 // An exchange pairs a request that the last release accepts with a part of the expected response. Two
 // placeholders are available. NAME becomes a name that is unique to each call of mixedCluster.round. TX

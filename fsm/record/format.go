@@ -15,11 +15,11 @@ package record
 //     wrapped in a Versioned of at least that format.
 
 // Format is the newest record format that this program understands.
-const Format = 15
+const Format = 16
 
 // FormatVersioned is the newest format that changes how existing kinds of records behave. Such changes
 // affect the records for which NeedsVersion is true.
-const FormatVersioned = 15
+const FormatVersioned = 16
 
 // FormatFloor is the oldest format that a member must understand for this program to write to its log. Apply still
 // supports all formats, because old logs must replay. The floor must not exceed the format of the last release.
@@ -276,7 +276,7 @@ const (
 	FormatUndoneStatistics = 14
 )
 
-// Format 15 (release 0.9.0) is the newest format. It can gain additions and changes until it is released.
+// Format 15 (release 0.9.0) lets the leader withdraw queued SQL requests.
 const (
 	// FormatClaims changes no record. From this format on, every member tells the leader which queued SQL requests it
 	// waits for, and proposes a withdrawn request again. The leader may therefore withdraw those that nobody claims.
@@ -308,4 +308,11 @@ const (
 const (
 	// FormatTitles changes no record. From this format on, every member understands a setting with title_field.
 	FormatTitles = 15
+)
+
+// Format 16 (release 0.10.0) is the newest format. It can gain additions and changes until it is released.
+const (
+	// FormatChangedKeys is the format from which a transaction that has turned foreign keys off checks only the
+	// references that its changes may have broken.
+	FormatChangedKeys = 16
 )

@@ -43,6 +43,7 @@ type rules struct {
 	usesSecret         bool // Random numbers derive from a secret.
 	largeResults       bool // Only the size of the returned rows is limited.
 	savesMemory        bool // Names, sorters and measured records take little memory.
+	checksChangedKeys  bool // Foreign keys are checked only where rows have changed.
 	current            bool // No newer format changes the behavior of records.
 }
 
@@ -86,6 +87,7 @@ func rulesOf(format uint64) rules {
 		usesSecret:         format >= record.FormatSecrets,
 		largeResults:       format >= record.FormatLargeResults,
 		savesMemory:        format >= record.FormatSQLMemory,
+		checksChangedKeys:  format >= record.FormatChangedKeys,
 		current:            format >= record.FormatVersioned,
 	}
 }
