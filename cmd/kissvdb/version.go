@@ -10,7 +10,7 @@ import (
 )
 
 // version is the current or next release, which is listed first in CHANGELOG.md.
-const version = "0.9.0"
+const version = "0.10.0"
 
 // versionCommand prints the version.
 type versionCommand struct{}

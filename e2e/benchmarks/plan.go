@@ -11,7 +11,7 @@ import (
 const dataSet = "glove100"
 
 // lastRelease is the commit of the release that the tables "release" and "owners" name.
-const lastRelease = "bac8371"
+const lastRelease = "824b76b"
 
 // buildCommit is a script that builds the commit $0. Its other arguments are passed to go build.
 const buildCommit = `source=$(mktemp -d) && trap 'rm -r "$source"' EXIT && git archive "$0" | tar -x -C "$source" &&
