@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -20,7 +21,6 @@ type listener struct {
 
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
-	l.limiter.awaitRoom()
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err // net/http retries if the process is out of file descriptors.
@@ -42,6 +42,18 @@ type conn struct {
 	errorResponse func(*fault.Error) []byte
 	// received is true once the first bytes have been read.
 	received bool
+	// inPreface is true from the first bytes of HTTP/2 until net/http has processed the preface.
+	inPreface bool
+}
+
+// setState passes a change of the connection's state on to the limiter. net/http reports the preface of HTTP/2 like a
+// request, after which the connection would count as idle and could be evicted before its first request.
+func (c *conn) setState(state http.ConnState) {
+	if c.inPreface {
+		c.inPreface = state != http.StateIdle
+		return
+	}
+	c.limiter.setState(c.slot, state)
 }
 
 // minRequestLen is how many bytes net/http waits for to detect the HTTP version.
@@ -55,6 +67,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		return n, err
 	}
 	c.received = n > 0
+	c.inPreface = bytes.HasPrefix(b[:n], []byte("PRI * HTTP/2"))
 	header, ok := errors.AsType[tls.RecordHeaderError](err)
 	if ok && header.Conn != nil && isHTTP(header.RecordHeader[:]) {
 		c.refuse(header.Conn, "this port speaks HTTPS only: use https://, and --tls-ca with kissvdb commands")

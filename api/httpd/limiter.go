@@ -13,24 +13,25 @@ const (
 	// maxPending limits the connections that have not sent a complete request yet,
 	// including those in a TLS handshake. Each uses about 20 KiB.
 	maxPending = 1024
-	// pendingGrace is how long a new connection has to send its first request before it may be evicted to
+	// grace is how long a connection has to send its first request, or to show a credential, before it may be evicted to
 	// make room for another client.
-	pendingGrace = time.Second
-	// burstGrace is the same while there are maxPending such connections. Further connections wait in the
-	// listener's backlog meanwhile. It is short, because it also limits the rate at which a node accepts connections
-	// while it is flooded with silent ones.
-	burstGrace = pendingGrace / 4
+	grace = time.Second
+	// burstGrace is the same while there are maxPending such connections. It is short, because it also limits the rate
+	// at which a node accepts connections while it is flooded with silent ones.
+	burstGrace = grace / 4
 )
 
 // limiter limits the number of connections, because each uses a file descriptor. At the limit, a new
 // connection evicts the connection that has been idle the longest, or else a connection that has sent no
-// request within pendingGrace. So clients that send nothing, or only garbage, cannot lock other clients
+// request within the grace period. So clients that send nothing, or only garbage, cannot lock other clients
 // out.
 //
 // If no connection can be evicted, for example because all carry event streams, the new connection is
-// accepted as a "spare". Spare connections have their own limit and evict each other. Once its request is
-// authenticated, a connection can also displace the connection of a stranger (see strangers.go), or of a token
-// that uses more than its share (see shares.go).
+// accepted as a "spare". Once its request is authenticated, a spare connection can displace the connection of a
+// stranger (see strangers.go), or of a token that uses more than its share (see shares.go).
+//
+// A busy node accepts a burst of connections faster than it reads from them. If the pending or the spare connections are at
+// their limit and all within their grace period, further connections therefore wait in the listener's backlog.
 type limiter struct {
 	maxClients int // Zero means no limit.
 	maxSpare   int
@@ -40,6 +41,7 @@ type limiter struct {
 	clients   int
 	shares    shares
 	strangers strangers
+	flood     flood
 
 	// These are queues of *slot, oldest first. While its request is being handled, a client connection is in a
 	// queue of strangers instead, or in none if the request has a credential.
@@ -49,45 +51,75 @@ type limiter struct {
 	busySpare list.List // spare connections with a request in progress
 }
 
+// A flood counts the spare connections that were evicted in close succession.
+type flood struct {
+	evictions int
+	last      time.Time
+}
+
+// grace returns the grace period of spare connections, which each eviction halves. There are few spare connections, so a
+// flood of silent connections would otherwise fill the listener's backlog and keep health checks out.
+func (f *flood) grace() time.Duration {
+	if time.Since(f.last) > grace {
+		f.evictions = 0
+	}
+	return grace >> f.evictions
+}
+
+func (f *flood) noteEviction() {
+	f.evictions++
+	f.last = time.Now()
+}
+
 // slot holds the limiter's state for one connection.
 type slot struct {
-	limiter  *limiter
-	conn     io.Closer
-	accepted time.Time
-	queue    *list.List // the queue that contains the slot, or nil
-	element  *list.Element
-	holding  holding
-	// toleratedSince is when the slot has joined strangers.tolerated, and guests is the number of its calls of Host.
-	toleratedSince time.Time
-	guests         int
+	limiter *limiter
+	conn    io.Closer
+	queue   *list.List // the queue that contains the slot, or nil
+	element *list.Element
+	holding holding
+	// since is the start of the grace period: when the slot was admitted, or when it has joined strangers.tolerated.
+	since time.Time
+	// guests is the number of the slot's calls of Host.
+	guests int
 
 	// The following fields are atomic, because handlers read them without holding limiter.mu.
 	spare    atomic.Bool // whether the connection is a spare, which does not count against maxClients
 	released atomic.Bool // whether the connection is closed, or about to be
 }
 
-// awaitRoom waits until a new connection would not evict a connection that has had no time to send its request. A
-// busy node accepts a burst of connections faster than it reads from them.
-func (l *limiter) awaitRoom() {
-	for l.crowded() {
+// acquire returns a slot for a new connection. It may close another connection, and waits for at most the grace period
+// of that connection.
+func (l *limiter) acquire(conn io.Closer) *slot {
+	s := &slot{limiter: l, conn: conn}
+	victim, ok := l.admit(s)
+	for !ok {
 		time.Sleep(time.Millisecond)
+		victim, ok = l.admit(s)
 	}
+	if victim != nil {
+		_ = victim.conn.Close()
+	}
+	return s
 }
 
-func (l *limiter) crowded() bool {
+// admit counts s as a client connection or as a spare, unless s must wait. If victim is not nil, the caller must close its
+// connection.
+func (l *limiter) admit(s *slot) (victim *slot, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.pending.Len() >= maxPending && time.Since(oldest(&l.pending).accepted) < burstGrace
-}
-
-// acquire returns a slot for a new connection. It may close another connection.
-func (l *limiter) acquire(conn io.Closer) *slot {
-	s := &slot{limiter: l, conn: conn, accepted: time.Now()}
-	l.mu.Lock()
-	victim, spare := l.chooseVictim(s.accepted)
+	victim, ok = l.roomForClient()
+	spare := !ok && l.pending.Len() < maxPending
+	if spare {
+		victim, ok = l.roomForSpare()
+	}
+	if !ok {
+		return nil, false
+	}
 	if victim != nil {
 		l.releaseLocked(victim)
 	}
+	s.since = time.Now()
 	if spare {
 		s.spare.Store(true)
 		s.moveTo(&l.idleSpare)
@@ -95,34 +127,40 @@ func (l *limiter) acquire(conn io.Closer) *slot {
 		l.clients++
 		s.moveTo(&l.pending)
 	}
-	l.mu.Unlock()
-	if victim != nil {
-		_ = victim.conn.Close()
-	}
-	return s
+	return victim, true
 }
 
-// chooseVictim returns the slot of the connection that must be closed to make room for a new connection, if
-// any. It also reports whether the new connection is a spare, which means that it is accepted beyond
-// maxClients.
-func (l *limiter) chooseVictim(now time.Time) (victim *slot, spare bool) {
+// roomForClient reports whether there is room for a client connection once victim, which may be nil, is evicted.
+func (l *limiter) roomForClient() (victim *slot, ok bool) {
 	switch {
 	case l.pending.Len() >= maxPending:
-		return oldest(&l.pending), false
+		victim = overdue(&l.pending, burstGrace)
 	case l.maxClients == 0 || l.clients < l.maxClients:
-		return nil, false
-	case l.idle.Len() > 0:
-		return oldest(&l.idle), false
-	case l.strangers.count() > l.maxClients/2 && l.strangers.lingering() != nil:
-		return l.strangers.lingering(), false
-	case l.pending.Len() > 0 && now.Sub(oldest(&l.pending).accepted) > pendingGrace:
-		return oldest(&l.pending), false
-	case l.idleSpare.Len()+l.busySpare.Len() < l.maxSpare:
 		return nil, true
-	case l.idleSpare.Len() > 0:
-		return oldest(&l.idleSpare), true
+	case l.idle.Len() > 0:
+		victim = oldest(&l.idle)
+	case l.strangers.count() > l.maxClients/2 && l.strangers.lingering() != nil:
+		victim = l.strangers.lingering()
+	default:
+		victim = overdue(&l.pending, grace)
 	}
-	return oldest(&l.busySpare), true
+	return victim, victim != nil
+}
+
+// roomForSpare is like roomForClient for a spare connection.
+func (l *limiter) roomForSpare() (victim *slot, ok bool) {
+	if l.idleSpare.Len()+l.busySpare.Len() < l.maxSpare {
+		return nil, true
+	}
+	queue := &l.idleSpare
+	if queue.Len() == 0 {
+		queue = &l.busySpare
+	}
+	if victim = overdue(queue, l.flood.grace()); victim == nil {
+		return nil, false
+	}
+	l.flood.noteEviction()
+	return victim, true
 }
 
 // release frees a slot. It is idempotent.
@@ -187,3 +225,11 @@ func (s *slot) moveTo(queue *list.List) {
 }
 
 func oldest(queue *list.List) *slot { return queue.Front().Value.(*slot) }
+
+// overdue returns the oldest slot of queue if a grace period of the given length has ended for it, and nil otherwise.
+func overdue(queue *list.List, period time.Duration) *slot {
+	if queue.Len() == 0 || time.Since(oldest(queue).since) < period {
+		return nil
+	}
+	return oldest(queue)
+}

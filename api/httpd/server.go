@@ -91,9 +91,7 @@ func New(cfg Config) *Server {
 		WriteTimeout:      cfg.WriteTimeout,
 		MaxHeaderBytes:    cfg.MaxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-		ConnState: func(c net.Conn, state http.ConnState) {
-			limiter.setState(c.(*conn).slot, state)
-		},
+		ConnState:         func(c net.Conn, state http.ConnState) { c.(*conn).setState(state) },
 		BaseContext: func(net.Listener) context.Context {
 			return context.WithValue(context.Background(), windowKey{}, window)
 		},

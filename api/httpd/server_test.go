@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
+
+// preface begins an HTTP/2 connection, and includes an empty SETTINGS frame.
+const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
 // fixture is a Server on a real socket. A request for /stream stays open; others get 200,
 // or 503 on a spare connection.
@@ -41,6 +45,7 @@ func newFixture(t *testing.T, maxConns, spareConns int) *fixture {
 			if IsSpare(r) {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			} else if r.URL.Path == "/stream" {
+				Know(r)
 				http.NewResponseController(w).Flush()
 				<-r.Context().Done()
 			}
@@ -169,7 +174,6 @@ func TestBurstOfConns(t *testing.T) {
 		var l limiter
 		var slots []*slot
 		for range 3 * maxPending {
-			l.awaitRoom()
 			s := l.acquire(io.NopCloser(nil))
 			slots = append(slots, s)
 			time.AfterFunc(burstGrace/2, func() { l.setState(s, http.StateActive) })
@@ -180,6 +184,25 @@ func TestBurstOfConns(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestPrefaceIsNoRequest checks that an HTTP/2 connection does not count as idle before its first request.
+func TestPrefaceIsNoRequest(t *testing.T) {
+	const ping = "\x00\x00\x08\x06\x00\x00\x00\x00\x00" + "12345678"
+	f := newFixture(t, 1, 1)
+	c := f.dial()
+	io.WriteString(c, preface+ping)
+	for answer := ""; !strings.HasSuffix(answer, "12345678"); {
+		var err error
+		if answer, err = c.r.ReadString('8'); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.await(func(l *limiter) bool { return l.pending.Len() == 1 })
+
+	// This frame has the headers of GET http:/, with the flags END_STREAM and END_HEADERS.
+	io.WriteString(c, "\x00\x00\x03\x01\x05\x00\x00\x00\x01"+"\x82\x86\x84")
+	f.await(func(l *limiter) bool { return l.idle.Len() == 1 })
 }
 
 // TestDisconnectCancelsRequest checks that a waiting handler returns when its client disconnects.
@@ -225,7 +248,6 @@ func TestReadsDoNotAllocate(t *testing.T) {
 // sets the memory limit of the process.
 func TestWindows(t *testing.T) {
 	const (
-		preface                = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 		settings, windowUpdate = 4, 8 // types of frames
 		initialWindowSetting   = 4
 		defaultWindow          = 1<<16 - 1

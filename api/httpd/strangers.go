@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// maxArriving is the number of requests that may be between their arrival and the check of their credentials at one time.
-const maxArriving = 8
-
 // strangers tracks the busy connections on which no request has shown a valid credential. Every connection begins as such,
 // so requests that never reach a handler count too. When the server is full, strangers make way for every client with a
 // credential, and beyond half of the connections for every new connection. strangers is guarded by limiter.mu.
@@ -21,19 +18,19 @@ type strangers struct {
 func (g *strangers) count() int { return g.hosted.Len() + g.tolerated.Len() }
 
 func (g *strangers) tolerate(s *slot) {
-	s.toleratedSince = time.Now()
+	s.since = time.Now()
 	s.moveTo(&g.tolerated)
+}
+
+func (g *strangers) know(s *slot) {
+	if s.queue == &g.tolerated || s.queue == &g.hosted {
+		s.moveTo(nil)
+	}
 }
 
 // lingering returns the connection that has been tolerated the longest. It returns nil if that connection may merely be
 // about to show its credential.
-func (g *strangers) lingering() *slot {
-	n := g.tolerated.Len()
-	if n > maxArriving || n > 0 && time.Since(oldest(&g.tolerated).toleratedSince) > burstGrace {
-		return oldest(&g.tolerated)
-	}
-	return nil
-}
+func (g *strangers) lingering() *slot { return overdue(&g.tolerated, grace) }
 
 // victim returns the connection that makes way for a client with a credential, or nil if there is none.
 func (g *strangers) victim() *slot {
@@ -57,11 +54,7 @@ func withSlot(r *http.Request, change func(*slot, *strangers)) {
 // Know records that r has a valid credential, or needs none on any route. Its connection, which over HTTP/2 may also carry
 // the requests of strangers, does not count as a stranger's until it has been idle again.
 func Know(r *http.Request) {
-	withSlot(r, func(s *slot, g *strangers) {
-		if s.queue == &g.tolerated || s.queue == &g.hosted {
-			s.moveTo(nil)
-		}
-	})
+	withSlot(r, func(s *slot, g *strangers) { g.know(s) })
 }
 
 // Host protects the connection of r, which has no credential, from new connections until release is called. The caller
