@@ -12,6 +12,7 @@ import (
 	"github.com/swaggest/swgui/v5/static"
 	"github.com/swaggest/swgui/v5emb"
 
+	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -73,17 +74,21 @@ func (d *docsPage) send(w *response, r *request, page http.Handler) error {
 	return nil
 }
 
-// etag returns an ETag header value that is derived from the content of file.
+// etag returns an ETag header value that is derived from the content of file. The tag is weak, because it also stands for
+// the compressed forms of the file.
 func etag(file []byte) []string {
-	return []string{fmt.Sprintf("%q", fmt.Sprintf("%x", sha256.Sum256(file))[:16])}
+	sum := sha256.Sum256(file)
+	return []string{fmt.Sprintf(`W/"%x"`, sum[:8])}
 }
 
-// notModified responds with 304 and reports true if the client has the version with this
-// tag. Clients may cache files, but must revalidate them.
+// notModified sets the headers with which a file is cached. It responds with 304 and reports true if the client has the
+// version with this tag. Clients may cache files, but must revalidate them.
 func notModified(w *response, r *request, tag []string) bool {
 	header := w.Header()
 	header["Cache-Control"], header["Etag"] = noCache, tag
-	if !strings.Contains(r.Header.Get("If-None-Match"), tag[0]) {
+	coding.Vary(header)
+	cached := strings.Join(r.Header[ifNoneMatch], ",")
+	if !strings.Contains(cached, strings.TrimPrefix(tag[0], "W/")) {
 		return false
 	}
 	w.WriteHeader(http.StatusNotModified)

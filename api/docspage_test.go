@@ -72,12 +72,24 @@ func TestClientModule(t *testing.T) {
 	}
 }
 
-// cacheable checks that a client may cache the response a and revalidate it with its ETag.
+// cacheable checks that a client may cache the response a and revalidate it with its ETag, and that a cache cannot confuse
+// the codings of the file.
 func cacheable(t *testing.T, f *fixture, path string, a answer) {
 	t.Helper()
 	again := f.do("GET", path, "", headers{"If-None-Match": a.header.Get("Etag")})
 	if a.header.Get("Cache-Control") != "no-cache" || again.status != 304 || again.body != "" {
 		t.Errorf("%s: %q, tag %q, and then %d", path, a.header.Get("Cache-Control"), a.header.Get("Etag"), again.status)
+	}
+	plain := f.do("GET", path, "", headers{"Accept-Encoding": "identity"})
+	packed := f.do("GET", path, "", headers{"Accept-Encoding": "gzip"})
+	tag := plain.header.Get("Etag")
+	if plain.body != packed.body && tag == packed.header.Get("Etag") && !strings.HasPrefix(tag, "W/") {
+		t.Errorf("%s has the strong tag %s with and without gzip", path, tag)
+	}
+	for _, a := range []answer{plain, packed, again} {
+		if vary := strings.Join(a.header["Vary"], ","); strings.Count(vary, "Accept-Encoding") != 1 {
+			t.Errorf("%s: a response with status %d has Vary %q", path, a.status, vary)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -75,10 +76,17 @@ var compressors = [...]sync.Pool{
 	}},
 }
 
+// Vary tells caches that the response with this header depends on the codings that the client accepts. It is idempotent.
+func Vary(header http.Header) {
+	if !slices.Contains(header["Vary"], "Accept-Encoding") {
+		header.Add("Vary", "Accept-Encoding")
+	}
+}
+
 // Compress sets the Content-Encoding header of w and returns a writer that compresses the body. The caller
 // must pass that writer to Finish.
 func (c Coding) Compress(w http.ResponseWriter) Compressor {
-	w.Header().Add("Vary", "Accept-Encoding")
+	Vary(w.Header())
 	w.Header()["Content-Encoding"] = names[c]
 	compressor := compressors[c].Get().(Compressor)
 	compressor.Reset(w)
