@@ -2,6 +2,7 @@ package manual
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,6 +68,17 @@ func TestComposeSettings(t *testing.T) {
 			if !passed && !withheld.MatchString(name) {
 				t.Errorf("%s does not get %s from the environment", node, name)
 			}
+		}
+	}
+}
+
+// TestBuildContextHasNoLocalFiles checks that Docker leaves out the files at the root that git leaves out, such as the keys
+// in .env.
+func TestBuildContextHasNoLocalFiles(t *testing.T) {
+	ignored := strings.Split(harness.ReadFile(t, ".dockerignore"), "\n")
+	for _, pattern := range strings.Fields(harness.ReadFile(t, ".gitignore")) {
+		if strings.HasPrefix(pattern, "/") && !slices.Contains(ignored, strings.Trim(pattern, "/")) {
+			t.Errorf(".dockerignore lacks %s", pattern)
 		}
 	}
 }
