@@ -2415,6 +2415,7 @@ paths:
         | subject | limit |
         |---|---|
         | pattern of `LIKE` or `GLOB` | 1,000 bytes |
+        | pattern of `REGEXP` | 1,000 bytes, and about 478 plain characters; classes, alternatives and repetitions count as several |
         | depth of an expression | 1,000 |
         | terms of a compound `SELECT` | 500 |
         | rows that a request returns, with 16 bytes for each value besides its text or blob | 8 MiB |
