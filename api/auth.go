@@ -60,6 +60,11 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 	if missing != nil {
 		return bearer{}, missing
 	}
+	return a.authenticate(r)
+}
+
+// authenticate returns the holder of the key or token in r, whatever its path is. The node must have an API key.
+func (a *authenticator) authenticate(r *http.Request) (bearer, error) {
 	// Check X-API-Key first, because the Authorization header may be meant for a proxy.
 	apiKey := r.Header.Get("X-Api-Key")
 	if b, ok := a.match(apiKey); ok {

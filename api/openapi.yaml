@@ -3780,7 +3780,7 @@ components:
         text/plain:
           schema: {type: string, pattern: '^(\[\+\][a-z_]+ ok(, warning: .+)?\n)+$'}
     ChecksFailed:
-      description: One line per check. Failed ones are `[-]name failed:` and the reason.
+      description: One line per check. Failed ones are `[-]name failed:` and the reason. A node with `PUBLIC_SQL_SET` gives reasons and warnings only to a request with a credential.
       headers:
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
       content:
@@ -4051,7 +4051,7 @@ components:
         code: {type: string, description: The value of `error` in upper case. Only the libSQL routes send it.}
         request_id: {type: string}
         retryable: {type: boolean, description: A retry may succeed.}
-        leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself.'}
+        leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself. Visitors do not get it.'}
         offset: {$ref: '#/components/schemas/Uint64'}
         operation: {type: integer, format: int, minimum: 0, description: Index of the operation that failed.}
     HranaBaton:

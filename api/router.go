@@ -288,7 +288,9 @@ func (rr *router) fail(w *response, r *request, err error) {
 		}
 		f.Message = "internal error"
 	case fault.NoLeader, fault.StaleRead, fault.Timeout:
-		f.Leader = rr.leaderURL()
+		if r.route != nil && !r.bearer.token.IsVisitor() { // The URL is internal, so only admitted users get it.
+			f.Leader = rr.leaderURL()
+		}
 	case fault.RevisionMismatch:
 		if r.conditional {
 			status = http.StatusPreconditionFailed

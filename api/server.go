@@ -176,6 +176,9 @@ func New(cfg Config, n *node.Node) *Server {
 	m.WatchEmbedding(s.embedding)
 	h.embed = &embedHandlers{service: s.embedding, limits: s.router.limits}
 	h.stream.limiter = s.router.limiter
+	if cfg.Public != nil {
+		h.health.auth = &s.router.auth
+	}
 	for _, rt := range h.routes() {
 		s.router.add(rt)
 	}

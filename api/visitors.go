@@ -40,6 +40,9 @@ const (
 
 const exceededPublicRate = "this address has exceeded the rate of requests without a credential (PUBLIC_RATE)"
 
+// reasonWithheld replaces a description of the node's state, which can name addresses, paths and buckets.
+const reasonWithheld = "only a request with a credential gets the reason"
+
 // visitors holds what the requests of all visitors share. Decision 65 explains their limits.
 type visitors struct {
 	tokens  *access.Visitors
@@ -136,12 +139,15 @@ func (v *visitors) open(r *http.Request) (leave func(), err error) {
 
 // explainToVisitor returns the error that the sender of r gets in place of f. Unless a visitor calls a public query, the
 // visitor lacks a credential, whatever else is wrong with the request. The message depends only on the request, and not on
-// the texts that exist.
+// the texts that exist. It names no address or path of the cluster.
 func (r *request) explainToVisitor(f fault.Error) fault.Error {
 	if !r.bearer.token.IsVisitor() {
 		return f
 	}
 	switch f.Code {
+	case fault.NoLeader, fault.Timeout, fault.InsufficientStorage, fault.Unavailable:
+		f.Message = "this node cannot answer at the moment: try again, or ask another node; " + reasonWithheld
+		return f
 	case fault.Forbidden:
 		if r.calls {
 			f.Code, f.Message = fault.Unauthorized, access.ErrNotPublic.Message

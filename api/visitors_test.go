@@ -2,17 +2,21 @@ package api
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 const (
@@ -269,6 +273,47 @@ func TestStrangersMakeWay(t *testing.T) {
 			if line, err = events.ReadString('\n'); err != nil {
 				t.Fatalf("user %d has lost the connection: %v", i, err)
 			}
+		}
+	}
+}
+
+// TestVisitorsGetNoInternalAddress checks the errors and health checks that describe the state of the node.
+func TestVisitorsGetNoInternalAddress(t *testing.T) {
+	t.Parallel()
+	const internal = "db1.internal"
+	key := headers{"X-API-Key": signingKey}
+	var failing atomic.Bool
+	n := openNodeWith(t, node.Config{Checks: func() []node.Check {
+		if !failing.Load() {
+			return nil
+		}
+		return []node.Check{{Name: "backup", Warning: internal}, {Name: "peer", Err: errors.New(internal)}}
+	}})
+	probed := newFixtureOn(t, n, func(c *Config) { c.APIKey, c.Public = signingKey, &Public{Set: "site"} })
+	failing.Store(true)
+	probed.do("GET", "/readyz", "", key).has(t, 503, "[+]backup ok, warning: "+internal+"\n[-]peer failed: "+internal)
+	answers := []answer{probed.get("/readyz"), probed.do("GET", "/readyz", "", headers{"X-API-Key": "wrong"})}
+	answers[0].contains(t, "[-]peer failed: ")
+
+	f := newPublicFixture(t, nil)
+	f.server.router.leaderURL = func() string { return "http://" + internal }
+	const ahead = "?min_offset=999999&wait_ms=1"
+	for _, path := range []string{queryPath, livePath} {
+		f.do("POST", path+ahead, `{"sql":"SELECT 1"}`, key).has(t, 503, `"leader":"http://`+internal)
+		answers = append(answers, f.post(path+ahead, callTotal))
+	}
+	for _, a := range answers {
+		if a.status != 503 || strings.Contains(a.body, internal) {
+			t.Errorf("a visitor gets %d %s", a.status, a.body)
+		}
+	}
+
+	var visitor request
+	visitor.bearer.token = f.server.router.visitors.tokens.Token(netip.IPv6Loopback())
+	for _, code := range []fault.Code{fault.NoLeader, fault.Timeout, fault.InsufficientStorage, fault.Unavailable} {
+		got := visitor.explainToVisitor(fault.Error{Code: code, Message: "waiting for " + internal})
+		if got.Code != code || strings.Contains(got.Message, internal) {
+			t.Errorf("a visitor gets %v", &got)
 		}
 	}
 }
