@@ -25,6 +25,8 @@ type request struct {
 	// calls is true once the handler has accepted the SQL of a visitor, and leave, if not nil, ends a visitor's request.
 	calls bool
 	leave func()
+	// untrustedProxy is true if a visitor is charged to an address that claims to forward the request.
+	untrustedProxy bool
 
 	key, collection, id string // the decoded path parameters
 	query               query

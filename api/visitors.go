@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"sync/atomic"
@@ -36,9 +37,14 @@ const (
 	// The open requests of visitors may take 1/openShare of the memory. A request takes about openBytes.
 	openShare = 8
 	openBytes = 64 << 10
+	// proxyWarningSecs is the time between warnings about untrusted proxies, which any visitor can cause with a forged header.
+	proxyWarningSecs = 3600
 )
 
 const exceededPublicRate = "this address has exceeded the rate of requests without a credential (PUBLIC_RATE)"
+
+const ignoredForwarding = "X-Forwarded-For is ignored from an address outside TRUSTED_PROXIES: " +
+	"if the address belongs to your proxy or load balancer, add it, or all its visitors share one PUBLIC_RATE"
 
 // reasonWithheld replaces a description of the node's state, which can name addresses, paths and buckets.
 const reasonWithheld = "only a request with a credential gets the reason"
@@ -55,6 +61,10 @@ type visitors struct {
 	// maxConns is Config.MaxConns, and opened is the number of the running requests, including live queries.
 	maxConns int64
 	opened   atomic.Int64
+
+	log *slog.Logger
+	// warned is the Unix time of the last warning about an untrusted proxy.
+	warned atomic.Int64
 }
 
 // newVisitors returns nil unless cfg has a public set.
@@ -71,6 +81,7 @@ func newVisitors(cfg *Config, memory *budget.Budget, limiter *access.Limiter, re
 	return &visitors{
 		tokens: tokens, crowd: &crowd{account: tokens.Crowd(), limiter: limiter, refused: refused}, proxies: cfg.Public.TrustedProxies,
 		limiter: limiter, refused: refused, bodies: bodies, budget: memory.Part(transferShare), maxConns: int64(cfg.MaxConns),
+		log: cfg.Logger,
 	}
 }
 
@@ -86,7 +97,7 @@ func (v *visitors) mayAdmit(r *http.Request, rt *route, unauthorized error) bool
 // admit makes r the request of a visitor, with a visitor's token and limits. It must precede any use of the body. Anybody can
 // be a visitor, so the request must be within its rate and within the limit for all visitors before it may wait for anything.
 func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
-	token := v.tokens.Token(httpd.ClientAddress(r.Request, v.proxies))
+	token := v.tokens.Token(v.addressOf(r))
 	r.bearer = bearer{token: token, principal: token.Principal}
 	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), v.crowd.gateFor(w)))
 	r.body.limits = v.bodies
@@ -104,6 +115,20 @@ func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 		w.setReadDeadline(time.Now().Add(lingerTime)) // net/http reads the body before it responds.
 	}
 	return err
+}
+
+// addressOf returns the address whose rate applies to r. It warns if that address may be a proxy's.
+func (v *visitors) addressOf(r *request) netip.Addr {
+	address, ignored := httpd.ClientAddress(r.Request, v.proxies)
+	r.untrustedProxy = ignored
+	if !ignored {
+		return address
+	}
+	last, now := v.warned.Load(), time.Now().Unix()
+	if now-last >= proxyWarningSecs && v.warned.CompareAndSwap(last, now) {
+		v.log.Warn(ignoredForwarding, "address", address)
+	}
+	return address
 }
 
 // headerBytes estimates the memory of the header of r.
@@ -147,6 +172,11 @@ func (r *request) explainToVisitor(f fault.Error) fault.Error {
 	switch f.Code {
 	case fault.NoLeader, fault.Timeout, fault.InsufficientStorage, fault.Unavailable:
 		f.Message = "this node cannot answer at the moment: try again, or ask another node; " + reasonWithheld
+		return f
+	case fault.RateLimited:
+		if r.untrustedProxy {
+			f.Message += "; X-Forwarded-For came from an address outside TRUSTED_PROXIES, so all visitors behind it share one rate"
+		}
 		return f
 	case fault.Forbidden:
 		if r.calls {

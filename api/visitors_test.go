@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -174,6 +175,35 @@ func TestVisitorsHaveARateForEachAddress(t *testing.T) {
 	f = newPublicFixture(t, func(c *Config) { c.Public.Rate, c.Public.TrustedProxies = access.Rate{Streams: 1}, nil })
 	f.subscribe(callTotal, from("192.0.2.1"))
 	f.do("POST", livePath, callTotal, from("192.0.2.2")).has(t, 429, "PUBLIC_RATE (rate.streams)")
+}
+
+func TestUntrustedProxyIsReported(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ trusted, forwarded, untrusted string }{
+		{"127.0.0.0/8", "192.0.2.1", ""},
+		{"10.0.0.0/8", "", ""},
+		{"10.0.0.0/8", "192.0.2.1", "127.0.0.1"},
+		{"127.0.0.0/8", "192.0.2.1, 198.51.100.7", "198.51.100.7"}, // A load balancer has appended its public address.
+	} {
+		var log logLines
+		f := newPublicFixture(t, func(c *Config) {
+			c.Logger = slog.New(slog.NewJSONHandler(&log, nil))
+			c.Public.Rate = access.Rate{Requests: 0.001}
+			c.Public.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(test.trusted)}
+		})
+		f.do("POST", queryPath, callTotal, from(test.forwarded)).contains(t, "rows")
+		a := f.do("POST", queryPath, callTotal, from(test.forwarded))
+		if a.status != 429 || strings.Contains(a.body, "TRUSTED_PROXIES") != (test.untrusted != "") {
+			t.Errorf("%+v: %d %s", test, a.status, a.body)
+		}
+		var named string
+		for _, line := range log.take(t, ignoredForwarding) {
+			named += fmt.Sprint(line["address"])
+		}
+		if named != test.untrusted {
+			t.Errorf("%+v: the log names %q", test, named)
+		}
+	}
 }
 
 func TestVisitorsGetNoUnlimitedQuery(t *testing.T) {
