@@ -13,7 +13,7 @@ import (
 // Deploy makes the SQL database match a directory.
 type Deploy struct {
 	Dir        string        `arg:"" optional:"" help:"Directory that contains migrations/*.sql, statements/*.sql or both."`
-	Migrations *string       `placeholder:"FOLDER" help:"Take the migrations from the folder of another tool, such as Drizzle, Prisma or goose, in numerical order."`
+	Migrations *string       `placeholder:"FOLDER" help:"Take the migrations from the folder of another tool, such as Drizzle, Prisma or goose, in that tool's order."`
 	Baseline   *string       `placeholder:"FILE" help:"Record the migrations up to FILE, which another tool has run, and run nothing."`
 	Allow      []string      `placeholder:"FILE" sep:"none" help:"Deploy this migration or set although it looks like a mistake. Can be repeated."`
 	DryRun     bool          `help:"Run and check everything, and then roll it back."`
@@ -88,6 +88,9 @@ func describeDeployment(report *deploy.Report) string {
 		}
 		fmt.Fprintf(&lines, "skipped %s: %s\n", part, skip.Reason)
 	}
+	for _, rename := range report.Renamed {
+		fmt.Fprintf(&lines, "renamed %s to %s\n", rename.From, rename.To)
+	}
 	files := func(kind string, names []string) {
 		for _, name := range names {
 			fmt.Fprintf(&lines, "%s %s\n", kind, name)
@@ -116,8 +119,10 @@ func describeDeployment(report *deploy.Report) string {
 
 func deploymentOutcome(report *deploy.Report) string {
 	switch {
-	case report.DryRun && !report.Empty():
+	case report.DryRun && (!report.Empty() || len(report.Renamed) > 0):
 		return "dry run: all checks have passed, and nothing has changed"
+	case report.Empty() && len(report.Renamed) > 0:
+		return "the database is up to date, and its history has the new names"
 	case report.Baseline != nil && report.Empty():
 		return "the history has this migration already, and nothing has changed"
 	case report.Baseline != nil:

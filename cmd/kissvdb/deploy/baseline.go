@@ -2,14 +2,11 @@ package deploy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
-	"github.com/ncruces/go-sqlite3/ext/fts5"
-	"github.com/ncruces/go-sqlite3/ext/rtree"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -111,42 +108,28 @@ func compareBaseline(ctx context.Context, r *review, actual outline, files []*so
 // replay runs the files in a private database, as the tool that wrote them would, until a file fails. For each of the
 // compared files that has run, it returns how actual differs from the result.
 func replay(ctx context.Context, earlier, compared []*source, actual outline) (differences []string, err error) {
-	defer func() {
-		if reason := recover(); reason != nil { // The engine panics if it runs out of memory.
-			err = fmt.Errorf("SQLite cannot run the migrations: %v", reason)
+	err = withPrivateDatabase(ctx, func(db *sqlite3.Conn) error {
+		for _, file := range earlier {
+			if err := replayFile(db, file); err != nil {
+				return err
+			}
 		}
-	}()
-	db, err := sqlite3.Open(":memory:")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	db.SetInterrupt(ctx)
-	db.Limit(sqlite3.LIMIT_ATTACHED, 0)
-	_, errDDL := db.Config(sqlite3.DBCONFIG_DQS_DDL, true)
-	_, errDML := db.Config(sqlite3.DBCONFIG_DQS_DML, true)
-	if err := errors.Join(errDDL, errDML, fts5.Register(db), rtree.Register(db), db.Exec("PRAGMA foreign_keys=OFF")); err != nil {
-		return nil, err
-	}
-	for _, file := range earlier {
-		if err := replayFile(db, file); err != nil {
-			return nil, err
+		for _, file := range compared {
+			if err := replayFile(db, file); err != nil {
+				return err
+			}
+			expected, err := localOutline(db)
+			if err != nil {
+				return err
+			}
+			differences = append(differences, actual.difference(expected))
 		}
-	}
-	for _, file := range compared {
-		if err := replayFile(db, file); err != nil {
-			return differences, err
-		}
-		expected, err := localOutline(db)
-		if err != nil {
-			return differences, err
-		}
-		differences = append(differences, actual.difference(expected))
-	}
-	return differences, nil
+		return nil
+	})
+	return differences, err
 }
 
-// replayFile runs the statements that shape the schema. The others may need rows or functions of the application.
+// replayFile runs the statements that shape the schema.
 func replayFile(db *sqlite3.Conn, file *source) error {
 	text, _ := upText(file)
 	statements, err := splitMigration(file, text)
@@ -154,7 +137,7 @@ func replayFile(db *sqlite3.Conn, file *source) error {
 		return err
 	}
 	for _, s := range statements {
-		if !slices.Contains([]string{"CREATE", "ALTER", "DROP", "PRAGMA", "SAVEPOINT", "RELEASE", "ROLLBACK"}, syntax.FirstWord(s.sql)) {
+		if !shapesSchema(s.sql) {
 			continue
 		}
 		if err := db.Exec(s.sql); err != nil {

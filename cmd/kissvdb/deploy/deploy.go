@@ -5,6 +5,8 @@
 //
 //	directory.go    the files of a directory
 //	folder.go       the migrations of another tool
+//	order.go        the order in which each tool runs them
+//	drizzle.go      the files that Drizzle does not run
 //	source.go       the text of a file, and positions in it
 //	migration.go    parsing a migration
 //	down.go         recognizing down migrations
@@ -16,6 +18,7 @@
 //
 //	deploy.go       the transaction
 //	history.go      the list of migrations that have run
+//	agenda.go       the migrations that run next, and those that are skipped
 //	baseline.go     adopting a database that another tool has migrated
 //	migrate.go      running migrations
 //	drop.go         deciding whether a DROP TABLE may reach other tables
@@ -31,6 +34,9 @@
 //	review.go       warnings, and the refusals that --allow lifts
 //	schema.go       the objects of the database
 //	outline.go      comparing schemas
+//	private.go      running migrations in a private database
+//	quotes.go       double-quoted strings
+//	orphans.go      the foreign key that a refused statement violates
 //	foreignkeys.go  new violations of foreign keys
 //	dependents.go   lost triggers, and references to missing tables
 //	fulltext.go     broken full-text tables
@@ -72,11 +78,12 @@ type Report struct {
 	Sets       []SetChange `json:"sets"`
 	Deleted    []Deletion  `json:"deleted,omitempty"`
 	Skipped    []Skip      `json:"skipped,omitempty"`
+	Renamed    []Rename    `json:"renamed,omitempty"`
 	Baseline   *Baseline   `json:"baseline,omitempty"`
 	DryRun     bool        `json:"dry_run"`
 }
 
-// Empty reports whether the database matched the directory already.
+// Empty reports whether the database matched the directory already, apart from the names in its history.
 func (r *Report) Empty() bool {
 	return len(r.Migrations) == 0 && len(r.Sets) == 0 && (r.Baseline == nil || len(r.Baseline.Recorded) == 0)
 }
@@ -140,7 +147,7 @@ func (p *deployment) attempt(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	report.DryRun = options.DryRun
-	if options.DryRun || report.Empty() {
+	if options.DryRun || report.Empty() && len(report.Renamed) == 0 {
 		return report, nil
 	}
 	if err := tx.Commit(ctx); err != nil {
@@ -174,7 +181,7 @@ func (p *deployment) apply(ctx context.Context, tx *client.SQLTx) (*Report, erro
 	if p.options.Baseline != "" {
 		// The sets are left to the next deployment, because they may need the pending migrations.
 		baseline, err := a.adopt(ctx, tx, p.review, p.options.Baseline)
-		return &Report{Migrations: []string{}, Sets: []SetChange{}, Skipped: a.skipped, Baseline: baseline}, err
+		return &Report{Migrations: []string{}, Sets: []SetChange{}, Skipped: a.skipped, Renamed: a.renamed, Baseline: baseline}, err
 	}
 	pending, err := a.parsePending(p.review)
 	if err != nil {
@@ -183,7 +190,7 @@ func (p *deployment) apply(ctx context.Context, tx *client.SQLTx) (*Report, erro
 	if err := createSetTable(ctx, tx, pending); err != nil {
 		return nil, err
 	}
-	report := &Report{Migrations: fileNames(a.pending), Skipped: a.skipped}
+	report := &Report{Migrations: fileNames(a.pending), Skipped: a.skipped, Renamed: a.renamed}
 	if len(pending) > 0 {
 		if report.Deleted, err = p.migrate(ctx, tx, a, pending); err != nil {
 			return nil, err
@@ -225,6 +232,9 @@ func (p *deployment) migrate(ctx context.Context, tx *client.SQLTx, a *agenda, p
 	}
 	deleted := newTally(g, stored)
 	if err := g.migrate(ctx); err != nil {
+		return nil, listQuotedStrings(ctx, err, stored, pending)
+	}
+	if err := g.keys.prepareCommit(ctx, mayMiscount(stored, pending)); err != nil {
 		return nil, err
 	}
 	return deleted.result(ctx, p.committed)

@@ -67,7 +67,7 @@ func TestRefusals(t *testing.T) {
 	const trigger = "CREATE TRIGGER copy AFTER INSERT ON notes BEGIN\nINSERT INTO gone VALUES (1);\nEND;\n"
 	for want, changes := range map[string]files{
 		"1.sql: the file has changed":                 {first: notes + "SELECT 1"},
-		"1.sql: the migration has run, but its file":  {first: absent, second: notes},
+		"1.sql: the migration has run, but its file":  {first: absent, second: notes + "SELECT 1"},
 		"0.sql: the new migration sorts before 1.sql": {"migrations/0.sql": ""},
 
 		"3.sql:7: no such table: x":      {second: "DELETE FROM notes", third: "BEGIN;\n" + trigger + "-- DROP TABLE x\n\nDROP TABLE x; END"},

@@ -52,7 +52,7 @@ func Read(dir, folder string) (*Directory, error) {
 	hasMigration := slices.ContainsFunc(d.migrations, func(file *source) bool { return !file.isUnnumbered() })
 	switch {
 	case d.foreign && !hasMigration:
-		return nil, d.errEmpty(folder, "it has neither numbered SQL files nor */"+nestedName)
+		return nil, d.errEmpty(folder, "it has neither numbered SQL files nor */"+nestedName+" nor */"+upFileName)
 	case !hasMigration && len(d.setFiles) == 0:
 		return nil, d.errEmpty(dir, "it has neither migrations/*.sql nor statements/*.sql (--migrations takes another tool's folder)")
 	}
@@ -167,14 +167,15 @@ func absolute(path string) string {
 	return path
 }
 
-// findFile returns the file that the user means by name, which is a path or its last elements. The extension and
-// /migration.sql are optional.
+// findFile returns the file that the user means by name, which is a path or its last elements. The extension,
+// /migration.sql and /up.sql are optional.
 func findFile(files []*source, name string) (*source, error) {
+	forms := []string{name, name + extension, name + ".up" + extension, path.Join(name, nestedName), path.Join(name, upFileName)}
 	var found *source
 	for _, file := range files {
 		whole := absolute(file.path)
 		matches := func(form string) bool { return whole == absolute(form) || strings.HasSuffix(whole, "/"+form) }
-		if !slices.ContainsFunc([]string{name, name + extension, name + ".up" + extension, path.Join(name, nestedName)}, matches) {
+		if !slices.ContainsFunc(forms, matches) {
 			continue
 		}
 		if found != nil {

@@ -15,7 +15,9 @@ import (
 const reasonDown = "it undoes a migration"
 
 // isDownFile reports whether a file is a down migration beyond doubt.
-func isDownFile(name string) bool { return strings.HasSuffix(name, ".down"+extension) }
+func isDownFile(name string) bool {
+	return strings.HasSuffix(name, ".down"+extension) || strings.HasSuffix(name, "/"+downFileName)
+}
 
 // bareName returns the name of a file in lower case, without its extension.
 func (s *source) bareName() string { return strings.TrimSuffix(strings.ToLower(s.name), extension) }
@@ -78,6 +80,12 @@ func isDestructive(script string) bool {
 	return false
 }
 
+// isDestructive reports whether the SQL that the file would run is destructive.
+func (s *source) isDestructive() bool {
+	text, _ := upText(s)
+	return isDestructive(text)
+}
+
 // findSections returns the parts of text that lie between two kinds of comments, and contain statements.
 func findSections(text string, begins, ends func(offset int, comment string) bool) (sections spans) {
 	open := false
@@ -103,8 +111,8 @@ var (
 // cutDownSections returns text with spaces in place of the sections that are down migrations beyond doubt.
 func cutDownSections(text string) (string, spans) {
 	sections := findSections(text,
-		func(_ int, comment string) bool { return downMarker.MatchString(comment) },
-		func(_ int, comment string) bool { return upMarker.MatchString(comment) })
+		func(_ int, comment string) bool { return downMarker.MatchString(comment) || isGoose(comment, "Down") },
+		func(_ int, comment string) bool { return upMarker.MatchString(comment) || isGoose(comment, "Up") })
 	for _, s := range sections {
 		text = text[:s.start] + strings.Repeat(" ", s.end-s.start) + text[s.end:]
 	}

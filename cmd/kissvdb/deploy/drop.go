@@ -151,7 +151,7 @@ func (g *migrator) dropForGood(ctx context.Context, s *step, children []child) e
 		return g.run(ctx, s)
 	}
 	err := g.run(ctx, s)
-	if isRefusal(err) && strings.Contains(err.Error(), "FOREIGN KEY constraint failed") {
+	if violatesKey(err) {
 		// Tools that leave foreign keys off drop tables in any order. The check after the file finds the orphans that stay.
 		return g.dropProtected(ctx, s)
 	}

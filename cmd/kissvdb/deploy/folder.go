@@ -1,44 +1,21 @@
 package deploy
 
 import (
-	"cmp"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// nestedName is the file that holds a migration if a tool has a directory for each, as Prisma does.
-const nestedName = "migration.sql"
-
-// numberPrefix matches the number of a migration, such as 0007, V1.2 or 2024-05-01-120000.
-var numberPrefix = regexp.MustCompile(`^[UuVv]?(\d+([-_.]\d+)*)`)
-
-// number returns the parts of the number with which a name begins, or nil if there is none.
-func number(name string) []string {
-	match := numberPrefix.FindStringSubmatch(name)
-	if match == nil {
-		return nil
-	}
-	return strings.FieldsFunc(match[1], func(r rune) bool { return r < '0' || r > '9' })
-}
-
-// compareNumerically orders migrations by their numbers, and then by their names. Those without a number come last.
-func compareNumerically(a, b *source) int {
-	first, second := number(a.name), number(b.name)
-	order := slices.CompareFunc(first, second, func(x, y string) int {
-		x, y = strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
-		return cmp.Or(cmp.Compare(len(x), len(y)), strings.Compare(x, y))
-	})
-	if first == nil || second == nil {
-		order = -order
-	}
-	return cmp.Or(order, strings.Compare(a.name, b.name))
-}
+// If a tool has a directory for each migration, the directory holds these files.
+const (
+	nestedName   = "migration.sql" // Prisma and Drizzle 1.0
+	upFileName   = "up.sql"        // Diesel
+	downFileName = "down.sql"
+)
 
 // readFolder reads the migrations of another tool.
 func (d *Directory) readFolder() error {
@@ -49,13 +26,12 @@ func (d *Directory) readFolder() error {
 	var names []string
 	for _, entry := range entries {
 		name := entry.Name()
-		nested := path.Join(name, nestedName)
 		// An editor's backup, such as 1_a.sql~, directly follows its original.
 		isBackup := len(names) > 0 && strings.HasPrefix(name, names[len(names)-1])
-		switch _, err := os.Lstat(filepath.Join(d.folder, nested)); {
+		switch nested := d.nestedFiles(name); {
 		case isHidden(name):
-		case err == nil:
-			names = append(names, nested)
+		case nested != nil:
+			names = append(names, nested...)
 		case strings.EqualFold(filepath.Ext(name), extension):
 			names = append(names, name)
 		case number(name) != nil && !isBackup && filepath.Ext(name) != ".md" && !strings.HasSuffix(name, "_test.go"):
@@ -65,19 +41,49 @@ func (d *Directory) readFolder() error {
 	if err := d.readMigrations(names); err != nil {
 		return err
 	}
-	slices.SortFunc(d.migrations, compareNumerically)
+	var journal []string
+	if d.has(journalName) {
+		if journal, err = readJournal(filepath.Join(d.folder, journalName)); err != nil {
+			return err
+		}
+	}
+	d.markStrays(journal)
+	sortFolder(d.migrations, journal)
 	return nil
+}
+
+// nestedFiles returns the names of the migration and the down migration in a directory of the folder, or nil if it has
+// no migration.
+func (d *Directory) nestedFiles(dir string) []string {
+	up, down := path.Join(dir, nestedName), path.Join(dir, downFileName)
+	if !d.has(up) {
+		up = path.Join(dir, upFileName)
+	}
+	switch {
+	case !d.has(up):
+		return nil
+	case d.has(down):
+		return []string{up, down}
+	}
+	return []string{up}
+}
+
+// has reports whether the folder of the migrations has a file with the given name.
+func (d *Directory) has(name string) bool {
+	_, err := os.Lstat(filepath.Join(d.folder, name))
+	return err == nil
 }
 
 // isUnnumbered reports whether a file lies among another tool's migrations without being one, as schema.sql does.
 func (s *source) isUnnumbered() bool {
-	return s.foreign && number(s.name) == nil && !strings.Contains(s.name, "/")
+	return s.foreign && number(s.name) == nil && !hasBase(nestedName)(s)
 }
 
 // refusePrograms objects to the migrations that are not SQL, because the later migrations may rely on them.
 func (d *Directory) refusePrograms(r *review) error {
 	for _, file := range d.programs {
-		finding := file.whole().errorf("the migration is neither an SQL file nor a directory with %s, so it cannot run", nestedName)
+		finding := file.whole().errorf("the migration is neither an SQL file nor a directory with %s or %s, so it cannot run",
+			nestedName, upFileName)
 		if err := r.refuse(file, finding, "rewrite it in SQL"); err != nil {
 			return err
 		}
@@ -85,14 +91,22 @@ func (d *Directory) refusePrograms(r *review) error {
 	return nil
 }
 
-// statementEnd matches the comments with which Drizzle, goose and sql-migrate end a statement.
-var statementEnd = regexp.MustCompile(`^--(> statement-breakpoint|\s*\+(goose|migrate)\s+StatementEnd)\s*$`)
+// isGoose reports whether goose reads a comment as the given annotation. It ignores case, the space around the
+// annotation, and all pairs of dashes.
+func isGoose(comment, annotation string) bool {
+	before, after, found := strings.Cut(strings.ReplaceAll(comment, "--", ""), "+goose")
+	return found && strings.HasPrefix(comment, "--") && strings.EqualFold(strings.TrimSpace(before+after), annotation)
+}
+
+// statementEnd matches the comments with which Drizzle and sql-migrate end a statement.
+var statementEnd = regexp.MustCompile(`^--(> statement-breakpoint|\s*\+migrate\s+StatementEnd)\s*$`)
 
 // endStatements adds the semicolons for which a comment stands. All offsets stay the same.
 func endStatements(text string) string {
 	script := []byte(text)
 	for offset, comment := range syntax.Comments(text) {
-		if statementEnd.MatchString(comment) && !strings.HasSuffix(strings.TrimSpace(text[:offset]), ";") {
+		ends := statementEnd.MatchString(comment) || isGoose(comment, "StatementEnd")
+		if ends && !strings.HasSuffix(strings.TrimSpace(text[:offset]), ";") {
 			copy(script[offset:], ";--")
 		}
 	}
@@ -104,7 +118,7 @@ var substitution = regexp.MustCompile(`(?i)^--\s*\+goose\s+ENVSUB\s+ON`)
 // refuseSubstitution objects to a migration in which goose would replace variables such as ${PASSWORD}.
 func (m *migration) refuseSubstitution(r *review) error {
 	for offset, comment := range syntax.Comments(m.text) {
-		if m.file.foreign && substitution.MatchString(comment) {
+		if m.file.foreign && (substitution.MatchString(comment) || isGoose(comment, "ENVSUB ON")) {
 			finding := m.file.at(offset).errorf("a deployment does not substitute environment variables")
 			return r.refuse(m.file, finding, "write their values into the file")
 		}

@@ -11,6 +11,10 @@ func TestFolderOrder(t *testing.T) {
 		"2_b.sql 09_c.SQL 10_a.sql 100000000000000000000_d.sql",
 		"V1__a.sql V1.2__b.sql V1.10__c.sql V2__d.sql",
 		"0_init/migration.sql 20240101_a/migration.sql manual/migration.sql",
+		"0_init/migration.sql 20260110093000_seed/migration.sql 20260301_cents/migration.sql",
+		"1_a/migration.sql 1_a-2/migration.sql 1_B/migration.sql 1_c/migration.sql 10_d/migration.sql 2_e/migration.sql",
+		"00000000000000_setup/up.sql 20170101120000_a/up.sql 2024-05-01-120000_c/up.sql 2024-05-01-120000-0001_b/up.sql",
+		"1.sql 20_a/migration.sql 4.sql 3_b/migration.sql 21.sql",
 	} {
 		folder := files{"meta/0000_snapshot.json": "", "migration_lock.toml": "", "embed.go": "", "1_notes.md": ""}
 		for name := range strings.FieldsSeq(names) {
@@ -31,7 +35,7 @@ func TestFolder(t *testing.T) {
 	db.foreign = true
 	db.refuse(files{"migrations/schema.sql": notes}, "has nothing to deploy")
 	db.refuse(files{first: notes, "migrations/2_fill.go": ""}, "--allow 2_fill.go")
-	db.refuse(files{first: notes, "migrations/2_fill/up.sql": ""}, "2_fill: the migration is neither")
+	db.refuse(files{first: notes, "migrations/2_fill/up.py": ""}, "2_fill: the migration is neither")
 	db.options.Allow = []string{"2_fill.go"}
 	db.refuse(files{first: notes}, "--allow: 2_fill.go is not among")
 	db.deploy(files{first: notes, "migrations/2_fill.go": "", "migrations/9.sql": "", "migrations/seed.sql": wipe})
@@ -41,9 +45,38 @@ func TestFolder(t *testing.T) {
 
 	const last = "migrations/11.sql"
 	db.refuse(files{last: "-- +goose ENVSUB ON\nUPDATE notes SET body = '${A}'"}, "11.sql:1: a deployment does not substitute")
+	db.refuse(files{last: "--+gooseEnvsub on\nUPDATE notes SET body = '${A}'"}, "11.sql:1: a deployment does not substitute")
 	db.refuse(files{last: "BEGIN;" + wipe}, "BEGIN has no COMMIT")
 	db.deploy(files{last: "COMMIT; VACUUM;" + keysOff + "BEGIN;" + wipe})
 	db.expectDeleted("{notes 1}")
+}
+
+func TestDiesel(t *testing.T) {
+	db := start(t)
+	db.foreign = true
+	db.run(notes)
+	db.options.Baseline = "2024-05-01-120000_notes"
+	db.deploy(files{
+		"migrations/2024-05-01-120000_notes/up.sql": notes, "migrations/2024-05-01-120000_notes/down.sql": wipe,
+		"migrations/2024-06-01-120000_edit/up.sql": "UPDATE notes SET body = 'c'", "migrations/2024-06-01-120000_edit/down.sql": wipe,
+	})
+	db.options.Baseline = ""
+	db.deploy(nil)
+	db.expect("SELECT * FROM notes", `[1,"c"]`)
+	db.expectSkipped("2024-05-01-120000_notes/down.sql", "2024-06-01-120000_edit/down.sql")
+}
+
+// TestGooseSpellings checks the annotations in every spelling that goose accepts.
+func TestGooseSpellings(t *testing.T) {
+	db := start(t)
+	db.foreign = true
+	db.run(notes)
+	for i, form := range []string{"-- +goose%s", "--+goose\t%s ", "---- +goose %s ----", "-- %s +goose"} {
+		mark := func(annotation string) string { return "\n" + fmt.Sprintf(form, annotation) + "\n" }
+		const count = "UPDATE notes SET id = id + 1"
+		db.deploy(files{fmt.Sprintf("migrations/%d.sql", i): mark("Down") + wipe + mark("UP") + count + mark("statementend") + count})
+		db.expect("SELECT id FROM notes", fmt.Sprintf("[%d]", 2*i+3))
+	}
 }
 
 func TestBaseline(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -45,26 +46,49 @@ func (v violation) err() error {
 	if v.mismatch != nil {
 		return v.mismatch
 	}
+	return fmt.Errorf("a foreign key is violated: %s", v.describe())
+}
+
+// describe names the missing key and the rows that refer to it.
+func (v violation) describe() string {
+	if v.mismatch != nil {
+		return v.mismatch.Error()
+	}
 	missing := "parent"
 	if v.Key != "" {
 		missing = fmt.Sprintf("key (%.100s)", v.Key)
 	}
-	return fmt.Errorf("a foreign key is violated: %s lacks the %s for %s of %s",
-		v.Parent, missing, results.Count(v.Rows, "row"), v.Table)
+	return fmt.Sprintf("%s lacks the %s for %s of %s", v.Parent, missing, results.Count(v.Rows, "row"), v.Table)
 }
 
 // prepareCommit makes the commit accept what the last check has accepted, so that a dry run predicts its outcome.
-func (k *keyCheck) prepareCommit(ctx context.Context, droppedTable bool) (err error) {
+// miscounted is the result of mayMiscount.
+func (k *keyCheck) prepareCommit(ctx context.Context, miscounted bool) (err error) {
 	switch {
 	case k.inherited:
 		// The commit does not always recognize earlier violations, for example an invalid foreign key in a renamed table.
 		_, err = k.tx.Script(ctx, "PRAGMA foreign_keys=UNCHECKED; PRAGMA foreign_keys=ON", nil)
-	case droppedTable:
-		// SQLite's counter of deferred violations stays too high if a parent table is replaced by a copy. Once foreign
-		// keys have been off, the commit examines the rows instead.
+	case miscounted:
+		// Once foreign keys have been off, the commit examines the rows instead of the counter.
 		_, err = k.tx.Script(ctx, "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON", nil)
 	}
 	return err
+}
+
+// mayMiscount reports whether SQLite's counter of deferred violations can be wrong after the pending migrations. It
+// stays too high if a violation ends with its table or column, and gets too low if an earlier violation is repaired.
+func mayMiscount(stored schema, pending []*migration) bool {
+	defers := slices.ContainsFunc(stored, func(o object) bool { return syntax.HasToken(o.SQL, "DEFERRED") })
+	writesRows := false
+	for s := range allSteps(pending) {
+		if s.dropsTable() {
+			return true
+		}
+		changesRows := s.Op == syntax.OpInsert || s.Op == syntax.OpUpdate || s.Op == syntax.OpDelete
+		defers = defers || s.defersKeys() || !changesRows && syntax.HasToken(s.sql, "DEFERRED")
+		writesRows = writesRows || changesRows
+	}
+	return defers && writesRows
 }
 
 // check returns an error if the transaction has added a violation. It reads the tables only once if there is none.
@@ -83,12 +107,15 @@ func (k *keyCheck) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return k.before.checkCovers(after)
+	if added := k.before.findAdded(after); added != nil {
+		return added.err()
+	}
+	return nil
 }
 
-// checkCovers returns an error unless s has all violations of a later survey. A new table may take over the violations
+// findAdded returns a violation of a later survey that s lacks, or nil. A new table may take over the violations
 // that other tables have lost, so that a table can be renamed.
-func (s *survey) checkCovers(later *survey) error {
+func (s *survey) findAdded(later *survey) *violation {
 	type place struct{ table, key string }
 	inTable := map[place]int{}
 	anywhere := map[string]int{}
@@ -101,7 +128,7 @@ func (s *survey) checkCovers(later *survey) error {
 		inTable[p] -= v.Rows
 		anywhere[v.Key] -= v.Rows
 		if anywhere[v.Key] < 0 || s.tables[p.table] && inTable[p] < 0 {
-			return v.err()
+			return &v
 		}
 	}
 	return nil

@@ -85,3 +85,32 @@ func TestDeferralAndLaterFiles(t *testing.T) {
 		db.refuse(files{first: script, second: "INSERT INTO children VALUES (7)", third: "INSERT INTO parents VALUES (7)"}, want)
 	}
 }
+
+// TestRefusedOrphans checks that a statement which SQLite refuses because of a foreign key is explained.
+func TestRefusedOrphans(t *testing.T) {
+	db := start(t)
+	db.run(family + `CREATE TABLE guards (parent REFERENCES parents ON DELETE RESTRICT); INSERT INTO guards VALUES (2);
+		PRAGMA foreign_keys=UNCHECKED; INSERT INTO children VALUES (9)`)
+	const copyTable = "CREATE TABLE copy (parent REFERENCES parents);"
+	for script, want := range map[string]string{
+		"INSERT INTO parents VALUES (3); INSERT INTO guards VALUES (3), (7), (7)":                        "(7) for 2 rows of guards",
+		keysOff + "INSERT INTO guards VALUES (5); PRAGMA foreign_keys=ON; INSERT INTO guards VALUES (7)": "(7) for 1 row of guards",
+		copyTable + "INSERT INTO copy SELECT * FROM children":                                            "(9) for 1 row of copy",
+		"DELETE FROM parents":                             "(2) for 1 row of guards",
+		"DROP TABLE parents":                              "(2) for 1 row of guards",
+		"UPDATE parents SET id = 8 WHERE id = 1":          "(1) for 1 row of children",
+		"UPDATE children SET parent = 9 WHERE parent = 9": "(9) for 1 row of children",
+	} {
+		db.refuse(files{first: script}, "FOREIGN KEY constraint failed: parents lacks the key "+want+": delete or correct")
+	}
+}
+
+// TestMiscountedViolations checks that the commit accepts a database without violations, whatever SQLite has counted.
+func TestMiscountedViolations(t *testing.T) {
+	db := start(t)
+	db.run(family + "PRAGMA foreign_keys=UNCHECKED; INSERT INTO children VALUES (9)")
+	db.deploy(files{first: "PRAGMA defer_foreign_keys=ON; INSERT INTO children VALUES (9); INSERT INTO parents VALUES (9)"})
+	db.deploy(files{second: `ALTER TABLE children ADD other REFERENCES parents DEFERRABLE INITIALLY DEFERRED;
+		UPDATE children SET other = 7; ALTER TABLE children DROP other`})
+	db.expect("SELECT count(*) FROM children", "[4]")
+}

@@ -12,119 +12,111 @@ import (
 const createHistory = `CREATE TABLE IF NOT EXISTS kissvdb_migrations(name TEXT NOT NULL PRIMARY KEY, sha256 TEXT NOT NULL,
   applied_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)`
 
-// A Skip is a file among the migrations, or a section of a file, that does not run.
-type Skip struct {
-	File   string `json:"file"`
-	Line   int    `json:"line,omitempty"` // the first line of a section
-	Reason string `json:"reason"`
+// A historyRow describes a migration that has run.
+type historyRow struct{ Name, SHA256 string }
+
+// A Rename is a migration that has run, and whose file has got another name since.
+type Rename struct {
+	From string `json:"from"`
+	To   string `json:"to"`
 }
 
-// An agenda divides the migrations of a directory by the history of a database.
-type agenda struct {
-	applied, pending []*source
-	skipped          []Skip
-}
-
-// readAgenda fails unless the migrations that have run are the first of the directory, and are unchanged.
-func (d *Directory) readAgenda(ctx context.Context, tx *client.SQLTx, r *review) (*agenda, error) {
-	ran, err := d.readHistory(ctx, tx)
-	if err != nil {
-		return nil, err
-	}
-	a := &agenda{}
-	for _, file := range d.downFiles {
-		a.skipped = append(a.skipped, Skip{File: file.name, Reason: reasonDown})
-	}
-	twins := downTwins(d.migrations)
-	for _, file := range d.migrations {
-		switch twin, seemsDown := twins[file]; {
-		case ran[file]:
-			a.applied = append(a.applied, file)
-		case r.allows(file):
-			a.pending = append(a.pending, file)
-		case file.isUnnumbered():
-			a.skip(file, "its name has no number")
-		case twin != nil && (d.foreign || isDestructive(file.text)):
-			if mayBeWanted(file, twin) {
-				return nil, errAmbiguous(file, twin)
-			}
-			a.skip(file, "it undoes "+twin.name)
-		case seemsDown:
-			r.warn(file.whole().errorf("the name suggests a down migration, but the file runs like any other"))
-			fallthrough
-		default:
-			a.pending = append(a.pending, file)
-		}
-	}
-	if len(a.applied) == 0 || len(a.pending) == 0 {
-		return a, nil
-	}
-	if last, next := a.applied[len(a.applied)-1], a.pending[0]; slices.Index(d.migrations, next) < slices.Index(d.migrations, last) {
-		return nil, next.whole().errorf("the new migration sorts before %s, which has run: "+
-			"give it a name that sorts after that one", last.name)
-	}
-	return a, nil
-}
-
-// skip leaves out a file that --allow would run.
-func (a *agenda) skip(file *source, reason string) {
-	a.skipped = append(a.skipped, Skip{File: file.name, Reason: fmt.Sprintf("%s (--allow %s runs it)", reason, file.name)})
-}
-
-// readHistory returns the files that have run. It fails if any of them is missing or changed.
-func (d *Directory) readHistory(ctx context.Context, tx *client.SQLTx) (map[*source]bool, error) {
+// readHistory returns the migrations in the order in which they have run.
+func readHistory(ctx context.Context, tx *client.SQLTx) ([]historyRow, error) {
 	if _, err := tx.Exec(ctx, createHistory); err != nil {
 		return nil, err
 	}
-	history, err := query[struct{ Name, SHA256 string }](ctx, tx,
-		"SELECT name, sha256 FROM main.kissvdb_migrations ORDER BY name")
+	history, err := query[historyRow](ctx, tx, "SELECT name, sha256 FROM main.kissvdb_migrations ORDER BY rowid")
 	if err != nil {
 		return nil, fmt.Errorf("read kissvdb_migrations: %w", err)
 	}
+	return history, nil
+}
+
+// findApplied returns the file for each row of the history. If no file has the row's name, it takes the first new file
+// with the row's checksum. It fails if a file is missing or changed.
+func (d *Directory) findApplied(history []historyRow) ([]*source, error) {
 	if len(history) > 0 && len(d.migrations) == 0 && !d.foreign {
 		return nil, fmt.Errorf("the migration %s has run, but %s has no migrations: "+
 			"if they are in another tool's folder, name it with --migrations", history[0].Name, d.folder)
 	}
-	files := map[string]*source{}
-	for _, file := range d.migrations {
-		files[file.name] = file
+	recorded := map[string]bool{}
+	for _, row := range history {
+		recorded[row.Name] = true
 	}
-	ran := map[*source]bool{}
-	for _, entry := range history {
-		file := files[entry.Name]
-		if file == nil {
-			return nil, fmt.Errorf("%s: the migration has run, but its file is missing: "+
-				"the directory may be older than the database, or belong to another application",
-				filepath.Join(d.folder, entry.Name))
+	byName := map[string]*source{}
+	newByChecksum := map[string][]*source{}
+	for _, file := range straysLast(d.migrations) { // An abandoned file may be a copy of the real migration.
+		byName[file.name] = file
+		if !recorded[file.name] {
+			checksum := file.checksum()
+			newByChecksum[checksum] = append(newByChecksum[checksum], file)
 		}
-		if file.checksum() != entry.SHA256 {
+	}
+	var applied []*source
+	for _, row := range history {
+		file := byName[row.Name]
+		switch candidates := newByChecksum[row.SHA256]; {
+		case file == nil && len(candidates) == 0:
+			return nil, fmt.Errorf("%s: the migration has run, but its file is missing, and no new file has its content: "+
+				"the directory may be older than the database, or belong to another application",
+				filepath.Join(d.folder, row.Name))
+		case file == nil:
+			file, newByChecksum[row.SHA256] = candidates[0], candidates[1:]
+		case file.checksum() != row.SHA256:
 			return nil, file.whole().errorf("the file has changed since it ran: " +
 				"restore it, and put the change into a new migration")
 		}
-		ran[file] = true
+		applied = append(applied, file)
 	}
-	return ran, nil
+	return applied, nil
 }
 
-// parsePending returns the pending migrations, and adds their down sections to a.skipped.
-func (a *agenda) parsePending(r *review) (pending []*migration, err error) {
-	for _, file := range a.pending {
-		m, err := parseMigration(file)
-		if err != nil {
-			return nil, err
+func straysLast(files []*source) []*source {
+	var regular, strays []*source
+	for _, file := range files {
+		if file.isStray() {
+			strays = append(strays, file)
+		} else {
+			regular = append(regular, file)
 		}
-		if err := reviewDownMarkers(r, file, m.text); err != nil {
-			return nil, err
-		}
-		if err := m.refuseSubstitution(r); err != nil {
-			return nil, err
-		}
-		for _, s := range m.downSections {
-			a.skipped = append(a.skipped, Skip{file.name, file.at(s.start).line, reasonDown})
-		}
-		pending = append(pending, m)
 	}
-	return pending, nil
+	return append(regular, strays...)
+}
+
+// findRenames returns the migrations whose files have new names. It objects if such a file has another position among
+// the applied files than in the history. applied is the result of findApplied.
+func (d *Directory) findRenames(r *review, history []historyRow, applied []*source) (renames []Rename, err error) {
+	const keepOrder = "give it a name that keeps the order"
+	ran := slices.DeleteFunc(slices.Clone(applied), (*source).isStray)
+	sorted := slices.SortedFunc(slices.Values(ran), d.comparePlaces)
+	for i, file := range applied {
+		from := history[i].Name
+		if from == file.name {
+			continue
+		}
+		if was, is := slices.Index(ran, file), slices.Index(sorted, file); was != is {
+			finding := file.whole().errorf("the file has the content of %s, which has run at position %d, but it sorts at position %d",
+				from, was+1, is+1)
+			// "drizzle-kit up" gives the migrations of one second the same number, and thereby loses their order.
+			if n := number(file.name); n != nil && slices.Equal(n, number(sorted[was].name)) {
+				r.warn(fmt.Errorf("%w: %s, or an empty database runs it out of order", finding, keepOrder))
+			} else if err := r.refuse(file, finding, keepOrder); err != nil {
+				return nil, err
+			}
+		}
+		renames = append(renames, Rename{from, file.name})
+	}
+	return renames, nil
+}
+
+func renameInHistory(ctx context.Context, tx *client.SQLTx, renames []Rename) error {
+	for _, r := range renames {
+		if _, err := tx.Exec(ctx, "UPDATE main.kissvdb_migrations SET name = ? WHERE name = ?", r.To, r.From); err != nil {
+			return fmt.Errorf("rename %s in kissvdb_migrations: %w", r.From, err)
+		}
+	}
+	return nil
 }
 
 // addToHistory records that a migration has run.
@@ -134,12 +126,4 @@ func addToHistory(ctx context.Context, tx *client.SQLTx, file *source) error {
 		return file.whole().wrap(err)
 	}
 	return nil
-}
-
-func fileNames(files []*source) []string {
-	names := []string{}
-	for _, file := range files {
-		names = append(names, file.name)
-	}
-	return names
 }

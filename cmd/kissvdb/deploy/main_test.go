@@ -113,6 +113,13 @@ func (db *database) expectWarnings(want ...string) {
 	}
 }
 
+func (db *database) expectSkipped(want ...string) {
+	db.t.Helper()
+	if !slices.EqualFunc(db.report.Skipped, want, func(s Skip, file string) bool { return s.File == file }) {
+		db.t.Errorf("the skipped files are %v, want %q", db.report.Skipped, want)
+	}
+}
+
 func (db *database) expectDeleted(want string) {
 	db.t.Helper()
 	if got := fmt.Sprint(db.report.Deleted); got != "["+want+"]" {

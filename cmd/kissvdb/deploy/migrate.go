@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A migrator runs the pending migrations of one transaction, and checks their results.
@@ -47,13 +48,12 @@ func (g *migrator) migrate(ctx context.Context) error {
 		}
 	}
 	var unchecked []string // the files that have run since the last check, any of which may have caused a violation
-	var deferred, droppedTable bool
+	deferred := false
 	for i, m := range g.pending {
 		if err := g.fullText.watch(ctx, m, g.runFile); err != nil {
-			return g.trials.explain(err)
+			return explainOrphans(ctx, g.tx, g.trials.explain(err))
 		}
 		unchecked = append(unchecked, m.file.path)
-		droppedTable = droppedTable || m.has((*step).dropsTable)
 		deferred = deferred || m.has((*step).defersKeys) // A deferral lasts until the commit.
 		due := deferred || g.unverified || i == len(g.pending)-1
 		if !due || g.lineage.isRebuildingAfter(m) {
@@ -67,10 +67,7 @@ func (g *migrator) migrate(ctx context.Context) error {
 	if err := g.dependents.check(ctx, g.pending); err != nil {
 		return err
 	}
-	if err := g.fullText.check(ctx); err != nil {
-		return err
-	}
-	return g.keys.prepareCommit(ctx, droppedTable)
+	return g.fullText.check(ctx)
 }
 
 // checkKeys returns an error if the given files have left a new violation of a foreign key.
@@ -108,8 +105,11 @@ func (g *migrator) runFile(ctx context.Context, m *migration) error {
 	return addToHistory(ctx, g.tx, m.file)
 }
 
-// runsAlone reports whether s needs a request of its own.
-func (s *step) runsAlone() bool { return s.usesSavepoint() || s.dropsTable() }
+// runsAlone reports whether s needs a request of its own. A refused request that has changed the settings of foreign
+// keys would end the transaction, which explainOrphans needs.
+func (s *step) runsAlone() bool {
+	return s.usesSavepoint() || s.dropsTable() || s.Verb == syntax.VerbSetForeignKeys || s.Verb == syntax.VerbDeferForeignKeys
+}
 
 // runGroup runs steps of which only the last may have hooks, and then these hooks.
 func (g *migrator) runGroup(ctx context.Context, steps []*step) (err error) {

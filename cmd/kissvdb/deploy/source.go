@@ -21,6 +21,8 @@ type source struct {
 	lines []int // the offset of each line
 	// foreign is true for a migration that follows the conventions of another tool.
 	foreign bool
+	// stray says why that tool would not run the file. It is empty for all other files.
+	stray string
 }
 
 func readSource(dir, name string) (*source, error) {
@@ -101,6 +103,14 @@ type position struct {
 	line   int    // counted from 1, or 0 for the whole origin
 }
 
+// String returns the position as compilers write it.
+func (p position) String() string {
+	if p.line == 0 {
+		return p.origin
+	}
+	return fmt.Sprintf("%s:%d", p.origin, p.line)
+}
+
 func (p position) wrap(err error) error { return &positionError{p, err} }
 
 func (p position) errorf(format string, args ...any) error {
@@ -113,12 +123,7 @@ type positionError struct {
 }
 
 // Error implements error.
-func (e *positionError) Error() string {
-	if e.at.line == 0 {
-		return fmt.Sprintf("%s: %v", e.at.origin, e.cause)
-	}
-	return fmt.Sprintf("%s:%d: %v", e.at.origin, e.at.line, e.cause)
-}
+func (e *positionError) Error() string { return fmt.Sprintf("%s: %v", e.at, e.cause) }
 
 // Unwrap returns the cause.
 func (e *positionError) Unwrap() error { return e.cause }

@@ -85,7 +85,8 @@ func locate(err error, statements []statement) error {
 		index = 0
 	}
 	at := position{origin: statements[0].at.origin}
-	if index >= 0 && index < len(statements) {
+	isKnown := index >= 0 && index < len(statements)
+	if isKnown {
 		at = statements[index].at
 		numbering := syntax.RefuseStatement(index, []byte(statements[index].sql), "")
 		message = strings.TrimPrefix(message, numbering.Message)
@@ -94,18 +95,11 @@ func locate(err error, statements []statement) error {
 	if message == "" {
 		return at.wrap(err)
 	}
-	return at.wrap(refusal(message))
-}
-
-// explainAddedColumn replaces SQLite's advice on a missing column if sql is the statement with which Drizzle copies a
-// table. drizzle-kit also selects the columns that the migration adds, and SQLite's advice would store the name of such
-// a column in every row.
-func explainAddedColumn(message, sql string) string {
-	cause, advised := strings.CutSuffix(message, " - should this be a string literal in single-quotes?")
-	if !advised || !strings.Contains(sql, "INSERT INTO `__new_") {
-		return message
+	located := at.wrap(refusal(message))
+	if isKnown && violatesKey(located) {
+		return &keyError{located, statements[:index], statements[index]}
 	}
-	return cause + ": if the migration adds this column, remove it from both lists of the INSERT"
+	return located
 }
 
 // A querier is a client or a transaction.
