@@ -332,7 +332,7 @@ var testImports = map[string][]string{
 	},
 	"e2e/thirdparty/langchain":  {"e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/thirdparty/mcp":        {"e2e/harness", "e2e/thirdparty", "node/embedding/embeddingtest"},
-	"e2e/thirdparty/migrations": {"api/client/sqldriver", "e2e/harness", "e2e/thirdparty"},
+	"e2e/thirdparty/migrations": {"api/client/sqldriver", "e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/thirdparty/models": {
 		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/postgres", "e2e/harness/release",
 		"internal/ports",
