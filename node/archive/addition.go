@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -80,12 +81,10 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 // addition holds the state of adding one backup to a repository.
 type addition struct {
 	*Repository
-	// starts and ends map the rolling hash at a chunk boundary to the id of the previous backup's chunk that
-	// starts or ends at that boundary. A new chunk with the same boundary probably resembles that chunk, and can
-	// be compressed against it.
-	starts, ends map[uint64]string
-	files        map[string]oldFile // the files of the previous backup, by ID
-	lost         map[string]bool    // ids of the previous backup's missing or damaged chunks
+	previous   []oldChunk         // the chunks of the previous backup
+	files      map[string]oldFile // the files of the previous backup, by ID
+	lost       map[string]bool    // ids of the previous backup's missing or damaged chunks
+	deltaBytes map[string]int64   // the total size of the deltas that earlier backups have stored, by the id of their base
 
 	mu     sync.Mutex // guards the fields below
 	known  inventory
@@ -95,28 +94,22 @@ type addition struct {
 
 // begin prepares to add a backup: it takes an inventory of the repository.
 func (r *Repository) begin(ctx context.Context) (*addition, error) {
-	known, err := r.inventory(ctx)
+	known, deltaBytes, err := r.survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a := &addition{Repository: r, known: known, starts: map[uint64]string{}, ends: map[uint64]string{}}
+	a := &addition{Repository: r, known: known, deltaBytes: deltaBytes}
 	a.lost, a.intact = map[string]bool{}, map[string]bool{}
 	heads, err := r.heads(ctx)
 	if err != nil || len(heads) == 0 {
 		return a, err
 	}
 	last := slices.MaxFunc(heads, func(a, b *Entry) int { return a.Created.Compare(b.Created) })
-	if len(last.Borders) != len(last.Chunks) {
+	if a.previous = oldChunks(last); a.previous == nil {
 		return a, nil
 	}
 	if err := a.scrub(ctx, last); err != nil {
 		return nil, err
-	}
-	start := uint64(0)
-	for i, sum := range last.Chunks {
-		id := r.id(sum)
-		a.starts[start], a.ends[last.Borders[i]] = id, id
-		start = last.Borders[i]
 	}
 	a.files = a.oldFiles(last)
 	return a, nil
@@ -128,8 +121,8 @@ func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 	put, end := a.objects.batch()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(transfers)
-	l := &chunkList{addition: a, chunker: newChunker(), entry: e}
-	l.store = func(sum *string, b *buffer, similar []string) {
+	l := &chunkList{addition: a, splitter: newSplitter(a.previous), entry: e}
+	l.store = func(sum *string, b *buffer, similar string) {
 		group.Go(func() error {
 			defer l.buffers.Put(b)
 			*sum = sumOf(b.data)
@@ -149,9 +142,9 @@ func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 // chunkList lists the chunks of a backup while they are read and stored.
 type chunkList struct {
 	*addition
-	chunker *chunker
+	splitter *splitter
 	// store hashes and stores a chunk on another goroutine.
-	store func(sum *string, b *buffer, similar []string)
+	store func(sum *string, b *buffer, similar string)
 
 	entry *Entry
 	// sums holds the SHA-256 of each chunk. The values are filled in asynchronously by store.
@@ -188,39 +181,36 @@ func (l *chunkList) read(ctx context.Context, from *Backup) error {
 
 // cut splits content into chunks and stores them. Before it stores a chunk, it calls each(chunk).
 func (l *chunkList) cut(ctx context.Context, content io.Reader, each func(chunk []byte)) error {
-	l.chunker.r.Reset(content)
+	l.splitter.begin(content)
 	for ctx.Err() == nil {
 		b := l.buffer()
-		data, boundary, err := l.chunker.next(b.data)
+		p, err := l.splitter.next(b.data)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		each(data)
-		b.data = data
-		l.size += int64(len(data))
-		start := uint64(0)
-		if n := len(l.entry.Borders); n > 0 {
-			start = l.entry.Borders[n-1]
-		}
+		each(p.data)
+		b.data = p.data
+		l.size += int64(len(p.data))
 		sum := new(string)
-		l.add(sum, boundary)
-		l.store(sum, b, []string{l.starts[start], l.ends[boundary]})
+		l.add(sum, p.boundary, len(p.data))
+		l.store(sum, b, p.similar)
 	}
 	return ctx.Err()
 }
 
-// add appends a chunk's checksum and boundary hash to the list.
-func (l *chunkList) add(sum *string, boundary uint64) {
+// add appends a chunk's checksum, boundary hash and size to the list.
+func (l *chunkList) add(sum *string, boundary uint64, size int) {
 	l.sums = append(l.sums, sum)
 	l.entry.Borders = append(l.entry.Borders, boundary)
+	l.entry.Sizes = append(l.entry.Sizes, size)
 }
 
-// store stores the chunk in b, whose SHA-256 is sum, unless the repository has an intact copy. similar lists the
-// ids of chunks against which the new chunk may be compressed.
-func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []string, put putFunc) error {
+// store stores the chunk in b, whose SHA-256 is sum, unless the repository has an intact copy. similar is the
+// SHA-256 of a chunk against which the new chunk may be compressed, or "".
+func (a *addition) store(ctx context.Context, sum string, b *buffer, similar string, put putFunc) error {
 	id := a.id(sum)
 	a.mu.Lock()
 	base, exists := a.known[id]
@@ -235,7 +225,7 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 		// This chunk replaces a damaged copy, so store it whole and not as a delta against a base chunk. Only a
 		// whole chunk takes precedence over the damaged copy, and only a whole chunk can be the base of other
 		// chunks.
-		similar = nil
+		similar = ""
 	}
 	compressed, base, err := a.smallest(ctx, b, similar)
 	if err != nil {
@@ -247,41 +237,49 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 	return put(ctx, chunkName(id, base), compressed)
 }
 
-// smallest compresses the chunk in b, if possible as a delta against a stored chunk, whose id it returns as
-// base. The parameter similar lists the ids of the candidates, and the first readable candidate is used. If the
-// delta saves little space, the chunk is compressed on its own, and base is empty.
+// smallest compresses the chunk in b, if that pays off as a delta against a stored chunk, whose id it returns as
+// base. similar is the SHA-256 of the candidate, or "". If the chunk is compressed on its own, base is empty.
+//
+// A delta cannot be a base, so each later version of the chunk repeats the difference from the base. The chunk
+// therefore becomes a new base once the deltas against the old base would together be as large as the chunk.
 func (a *addition) smallest(
-	ctx context.Context, b *buffer, similar []string,
+	ctx context.Context, b *buffer, similar string,
 ) (compressed []byte, base string, err error) {
-	dictionary := a.buffer()
-	defer a.buffers.Put(dictionary)
-	for _, base = range similar {
-		if base == "" {
-			continue
-		}
-		a.mu.Lock()
-		if of := a.known[base]; of != "" {
-			base = of
-		}
-		a.mu.Unlock()
-		if a.load(ctx, base, "", dictionary) != nil {
-			continue
-		}
-		if compressed, err = a.compressWith(dictionary.data, b.data); err != nil {
-			return nil, "", err
-		}
-		break
+	delta, base, err := a.delta(ctx, b.data, similar)
+	if err != nil {
+		return nil, "", err
 	}
-	if compressed != nil && len(compressed) < len(b.data)/8 {
-		return compressed, base, nil
+	// At least the next backup is expected to repeat the delta.
+	cost := int64(len(delta)) + max(int64(len(delta)), a.deltaBytes[base])
+	if base != "" && cost < int64(len(b.data)/4) { // Few chunks shrink that far, so compressing b is not worth the time.
+		return delta, base, nil
 	}
 	if err := a.compress(b); err != nil {
 		return nil, "", err
 	}
-	if compressed != nil && len(compressed) < len(b.compressed)/2 {
-		return compressed, base, nil
+	if base != "" && cost < int64(len(b.compressed)) {
+		return delta, base, nil
 	}
 	return b.compressed, "", nil
+}
+
+// delta compresses data against the chunk whose SHA-256 is similar, or against the base of that chunk. It returns the
+// id of the chunk that it has used as base, which is empty if that chunk is not readable.
+func (a *addition) delta(ctx context.Context, data []byte, similar string) (delta []byte, base string, err error) {
+	if similar == "" {
+		return nil, "", nil
+	}
+	id := a.id(similar)
+	a.mu.Lock()
+	base = cmp.Or(a.known[id], id)
+	a.mu.Unlock()
+	dictionary := a.buffer()
+	defer a.buffers.Put(dictionary)
+	if readable := a.load(ctx, base, "", dictionary) == nil; !readable {
+		return nil, "", nil
+	}
+	delta, err = a.compressWith(dictionary.data, data)
+	return delta, base, err
 }
 
 const (

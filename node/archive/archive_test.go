@@ -107,8 +107,6 @@ func TestRepository(t *testing.T) {
 }
 
 func testRepository(t *testing.T, to Target) {
-	// The seeds are fixed, because the expected sizes depend on where the data is split. Other random data may
-	// yield consecutive chunks that are cut at maxChunk instead of at a content-defined boundary.
 	state, vectors := noiseOf(1, 1000), noiseOf(2, 3*maxChunk+100)
 	add(t, to, backup(1, state, nil, vectors))
 	grown := append(bytes.Clone(vectors), noise(500)...)

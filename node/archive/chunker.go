@@ -1,32 +1,23 @@
 package archive
 
-import (
-	"bufio"
-	"errors"
-	"io"
-	"slices"
-)
-
 const (
-	// Chunks have about 1 MiB. Their boundaries depend on the 64 bytes before them, so an insertion
-	// changes only the chunk that contains it.
+	// Chunks have about 1 MiB. Their boundaries depend on the 64 bytes before them, so equal content
+	// mostly yields equal chunks wherever it lies.
 	minChunk     = 512 << 10
 	maxChunk     = 2 << 20
 	boundaryBits = 19 // on average, one position in 2^19 is a boundary
 	windowBytes  = 64
 )
 
-// chunker splits streams into content-defined chunks.
+// chunker finds content-defined boundaries.
 type chunker struct {
-	r *bufio.Reader
 	// gear maps each byte value to a random number for the rolling hash. Changing the numbers would move
 	// all chunk boundaries.
 	gear [256]uint64
 }
 
-// newChunker returns a chunker. The caller must reset its reader before each stream.
 func newChunker() *chunker {
-	c := &chunker{r: bufio.NewReaderSize(nil, 4*maxChunk)}
+	c := &chunker{}
 	var seed uint64
 	for i := range c.gear { // This is the SplitMix64 generator.
 		seed += 0x9e3779b97f4a7c15
@@ -37,25 +28,18 @@ func newChunker() *chunker {
 	return c
 }
 
-// next returns the next chunk, reusing buf if it is large enough, and the rolling hash at the end of the
-// chunk. It returns io.EOF after the last chunk.
-func (c *chunker) next(buf []byte) (data []byte, boundary uint64, err error) {
-	ahead, err := c.r.Peek(maxChunk)
-	if err != nil && (!errors.Is(err, io.EOF) || len(ahead) == 0) {
-		return nil, 0, err
+// hash returns the rolling hash at the end of data.
+func (c *chunker) hash(data []byte) (hash uint64) {
+	for _, b := range data[max(len(data)-windowBytes, 0):] {
+		hash = hash<<1 + c.gear[b]
 	}
-	size, boundary := c.cut(ahead)
-	data = slices.Grow(buf[:0], size)[:size]
-	_, err = io.ReadFull(c.r, data)
-	return data, boundary, err
+	return hash
 }
 
 // cut returns the size of the first chunk of data.
 func (c *chunker) cut(data []byte) (size int, boundary uint64) {
 	least := min(minChunk, len(data))
-	for _, b := range data[max(least-windowBytes, 0):least] {
-		boundary = boundary<<1 + c.gear[b]
-	}
+	boundary = c.hash(data[:least])
 	// Hash two bytes per iteration. Each iteration has to wait for the hash from the previous iteration, so
 	// halving the number of iterations shortens the CPU's dependency chain.
 	const below = 1 << (64 - boundaryBits)

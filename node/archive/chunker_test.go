@@ -12,10 +12,11 @@ import (
 
 func cutAll(t *testing.T, data []byte) (sizes []int, boundaries []uint64) {
 	t.Helper()
-	c := newChunker()
-	c.r.Reset(iotest.HalfReader(bytes.NewReader(data)))
+	s := newSplitter(nil)
+	s.begin(iotest.HalfReader(bytes.NewReader(data)))
 	for at := 0; ; {
-		chunk, boundary, err := c.next(nil)
+		p, err := s.next(nil)
+		chunk, boundary := p.data, p.boundary
 		if errors.Is(err, io.EOF) && at == len(data) {
 			return sizes, boundaries
 		}

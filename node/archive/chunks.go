@@ -56,11 +56,18 @@ func parseChunk(name string) (id, base string) {
 type inventory map[string]string
 
 func (r *Repository) inventory(ctx context.Context) (inventory, error) {
-	found := inventory{}
+	found, _, err := r.survey(ctx)
+	return found, err
+}
+
+// survey returns the inventory, and for each base the total size of the deltas against it.
+func (r *Repository) survey(ctx context.Context) (found inventory, deltaBytes map[string]int64, err error) {
+	found, deltaBytes = inventory{}, map[string]int64{}
 	var based [][2]string
-	err := r.objects.list(ctx, chunksPrefix, func(name string, _ int64) error {
+	err = r.objects.list(ctx, chunksPrefix, func(name string, size int64) error {
 		if id, base := parseChunk(name); base != "" {
 			based = append(based, [2]string{id, base})
+			deltaBytes[base] += size
 		} else {
 			found[id] = ""
 		}
@@ -72,7 +79,7 @@ func (r *Repository) inventory(ctx context.Context) (inventory, error) {
 			found[b[0]] = b[1]
 		}
 	}
-	return found, err
+	return found, deltaBytes, err
 }
 
 // buffer holds reusable memory for one chunk.

@@ -6,7 +6,9 @@
 //	verify.go, prune.go  checking and repairing a repository; removing old backups
 //	lineage.go           choosing which of a repository's clusters to restore
 //	chunks.go            the content of backups, in chunks that are named by their hash
-//	chunker.go, diff.go  splitting content into chunks; deltas between similar chunks
+//	splitter.go          splitting content into chunks
+//	outline.go           finding the boundaries of the previous backup's chunks again
+//	chunker.go, diff.go  the boundaries of new content; deltas between similar chunks
 //	addition.go          adding a backup to a repository
 //	files.go             skipping the data that the previous backup already holds
 //	scrub.go             detecting damaged chunks while a backup is added

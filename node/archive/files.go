@@ -65,8 +65,7 @@ var errPrefixChanged = errors.New("its content has changed")
 // oldFile is a file in the last backup.
 type oldFile struct {
 	StoredFile
-	chunks     []string
-	boundaries []uint64
+	first int // the index of its first chunk in addition.previous
 }
 
 // oldFiles returns the files of the previous backup that a new backup can reuse, by ID. A file can be reused if it
@@ -80,7 +79,7 @@ func (a *addition) oldFiles(last *Entry) map[string]oldFile {
 		}
 		missing := func(sum string) bool { _, ok := a.known[a.id(sum)]; return !ok }
 		if chunks := last.Chunks[first:next]; f.ID != "" && !slices.ContainsFunc(chunks, missing) {
-			files[f.ID] = oldFile{f, chunks, last.Borders[first:next]}
+			files[f.ID] = oldFile{f, first}
 		}
 	}
 	return files
@@ -112,9 +111,10 @@ func (l *chunkList) beginFile(f File, r io.Reader) (*newFile, error) {
 		n.Chunks--
 		n.at, n.sum = old.Last, old.LastSum
 	}
-	for i, sum := range old.chunks[:n.Chunks] {
-		l.add(&sum, old.boundaries[i])
+	for _, chunk := range l.previous[old.first:][:n.Chunks] {
+		l.add(&chunk.sum, chunk.boundary, chunk.size)
 	}
+	l.splitter.outline.skipTo(old.first + n.Chunks)
 	l.size += f.From
 	return n, nil
 }

@@ -119,6 +119,7 @@ type Entry struct {
 	Created time.Time `json:"created"`
 	Chunks  []string  `json:"chunks"`            // the SHA-256 of each chunk
 	Borders []uint64  `json:"borders,omitempty"` // the rolling hash at the end of each chunk
+	Sizes   []int     `json:"sizes,omitempty"`   // the size of each chunk, or zero if it is unknown
 	Files   Stored    `json:"files,omitempty"`   // the files that the chunks make up, in order
 }
 

@@ -143,8 +143,8 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 	}
 }
 
-// TestIncrementalBackup changes 1% of the data, scattered over all of it, and checks that the next backup
-// typically stores at most 5% of the full size. It allows another megabyte for the fixed overhead of a
+// TestIncrementalBackup changes 1% of the data, scattered over all of it, and checks that each next backup
+// stores at most 5% of the full size. It allows another megabyte for the fixed overhead of a
 // backup.
 func TestIncrementalBackup(t *testing.T) {
 	t.Parallel()
@@ -153,19 +153,11 @@ func TestIncrementalBackup(t *testing.T) {
 	d.change(1)
 	backups := filepath.Join(d.dir, "backups")
 	first := d.backup(backups)
-	// Check the median of five backups, which is decided as soon as three are small or three are large. A backup
-	// stores data in chunks, and a change that happens to move chunk boundaries makes it unusually large.
-	var small, large []int64
-	for len(small) < 3 && len(large) < 3 {
+	for i := range 3 {
 		d.change(100)
 		if stored := d.backup(backups); stored > first/20+1e6 {
-			large = append(large, stored)
-		} else {
-			small = append(small, stored)
+			t.Errorf("the backup after change %d stores %d of %d bytes", i+1, stored, first)
 		}
-	}
-	if len(large) > len(small) {
-		t.Errorf("the next backups store %d and %d of %d bytes", large, small, first)
 	}
 	// The test's cleanup compares the data of all running nodes, which is slow. Kill the node to skip that.
 	node.Kill()
