@@ -31,19 +31,22 @@ func (s *SQL) Abort(ctx context.Context) (aborted bool, offset uint64, err error
 	if holder.ID == 0 {
 		return false, n.fsm.Offset(), nil
 	}
-	abort := record.Encode(sqltx.NewAbort(holder.ID, sqlite.ErrAborted))
-	res, err := n.replicate(ctx, record.Wrap(record.Header{Format: record.FormatSQLLimits}, abort).Encoded)
+	offset, err = s.proposeAbort(ctx, sqltx.NewAbort(holder.ID, sqlite.ErrAborted))
 	if fault.Is(err, fault.TransactionEnded) {
-		return false, res.Offset, nil
+		return false, offset, nil
 	}
-	return err == nil, res.Offset, err
+	return err == nil, offset, err
 }
 
 // Limit sets the SQL limits for the following requests of the transaction, and returns the limits that are in
 // effect. The parameter own holds the limits that the caller asks for. If the transaction was begun with a
 // timeout, a request gets at most the remaining time.
 func (t *SQLTransaction) Limit(own record.SQLLimits) record.SQLLimits {
-	t.limits = t.local().Limits(own, t.s.n.fsm.Now())
+	now := t.s.n.fsm.Now()
+	t.limits, t.end = t.local().Limits(own, now), 0
+	if end, open := t.local().End(); open && now < end && t.limits.TimeoutMS > 0 {
+		t.end = end
+	}
 	return t.limits
 }
 
@@ -58,10 +61,13 @@ func (t *SQLTransaction) timed(ctx context.Context) (context.Context, context.Ca
 
 func timedOut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), sqlite.ErrTimeout) }
 
+// outlived reports whether the transaction has reached the end of its lifetime during a request that has a timeout. The
+// leader then rolls the transaction back, possibly before the request's own timer fires.
+func (t *SQLTransaction) outlived() bool { return t.end != 0 && t.s.n.fsm.Now() >= t.end }
+
 // result waits for the answer to a step (a statement of the transaction) that is already in the log. If the
 // statement timeout expires first, it rolls the transaction back.
 func (t *SQLTransaction) result(ctx context.Context, step *record.Result) (sqltx.Answer, error) {
-	end, open := t.local().End()
 	running, cancel := t.timed(ctx)
 	defer cancel()
 	a, err := t.local().Result(running, step)
@@ -69,10 +75,6 @@ func (t *SQLTransaction) result(ctx context.Context, step *record.Result) (sqltx
 		if err = t.logExcess(ctx); err == nil {
 			return a, sqlite.ErrTimeout.At(step.Offset)
 		}
-	}
-	if fault.Is(err, fault.TransactionEnded) && open && t.limits.TimeoutMS > 0 && t.s.n.fsm.Now() >= end {
-		// The leader ended the transaction because the timeout given to Begin expired.
-		return a, sqlite.ErrTimeout.At(step.Offset)
 	}
 	return a, err
 }

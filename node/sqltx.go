@@ -84,6 +84,7 @@ type SQLTransaction struct {
 	id     uint64 // zero if the client sent a malformed id
 	owner  []byte
 	limits record.SQLLimits // the limits that Limit has set
+	end    int64            // the store's time at which the transaction ends, if Limit has found a timeout; or zero
 }
 
 // Transaction returns a handle to the transaction with the given id.
@@ -148,7 +149,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) 
 	}
 	a, drafted := t.draft(ctx, op, data)
 	if !drafted {
-		if a, err = t.log(ctx, op, data, w); err != nil {
+		if a, err = t.log(ctx, op, data, a.Position.Step, w); err != nil {
 			return record.Result{}, err
 		}
 	}
@@ -157,7 +158,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) 
 			return record.Result{}, err
 		}
 	} else if a.Ended {
-		t.abort(ctx)
+		t.release(ctx)
 	}
 	t.advance(&a)
 	if a.Result.Fault != nil {
@@ -184,14 +185,18 @@ func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []
 
 func (t *SQLTransaction) mayBypassLog() bool { return !t.After.IsZero() && t.s.n.failure.err() == nil }
 
-// log writes a step of the transaction to the log and waits for its answer.
-func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (sqltx.Answer, error) {
+// log writes a step of the transaction to the log and waits for its answer. draft is the step's number if it has
+// begun to run as a draft, or zero.
+func (t *SQLTransaction) log(
+	ctx context.Context, op record.SQLStepOp, data []byte, draft uint64, w *Write,
+) (sqltx.Answer, error) {
 	defer t.keepAlive(ctx)()
 	step, err := t.step(ctx, op, data, w)
 	if err != nil {
-		return sqltx.Answer{}, err
+		return sqltx.Answer{}, t.ownFault(err, draft)
 	}
-	return t.result(ctx, &step)
+	a, err := t.result(ctx, &step)
+	return a, t.ownFault(err, step.Count)
 }
 
 // Redo writes a draft to the log. A draft is a statement whose result the client received before the statement
@@ -239,7 +244,7 @@ func (t *SQLTransaction) Query(
 func (t *SQLTransaction) query(ctx context.Context, q *sqlite.Query) (record.SQLResult, uint64, error) {
 	run, offset, err := t.announce(ctx)
 	if err != nil {
-		return record.SQLResult{}, 0, t.s.n.readFault(err)
+		return record.SQLResult{}, 0, t.s.n.readFault(t.ownFault(err, 0))
 	}
 	defer t.keepAlive(ctx)()
 	if err := beginScan(ctx, t.Meter); err != nil {
@@ -251,12 +256,15 @@ func (t *SQLTransaction) query(ctx context.Context, q *sqlite.Query) (record.SQL
 		return res, offset, nil
 	}
 	f := t.s.fault(ctx, err)
+	if (f.Code == fault.TransactionEnded || f.Code == fault.StaleRead) && t.outlived() {
+		f = sqlite.ErrTimeout
+	}
 	if t.local().Progress().Excess != nil {
 		if err := t.logExcess(ctx); err != nil {
 			return record.SQLResult{}, offset, t.s.n.readFault(err)
 		}
 	} else if ctx.Err() == nil && sqlite.ExceedsLimit(f) {
-		t.abort(ctx)
+		t.release(ctx)
 	}
 	return record.SQLResult{}, offset, f.At(offset)
 }
@@ -324,32 +332,6 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 	}
 }
 
-// abort rolls back a transaction that cannot commit, to release the write lock. If the rollback fails, the
-// idle timeout releases the lock.
-func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(ctx, nil) }
-
-// logExcess writes a rollback to the log for a transaction that has exceeded a limit on this node. The caller may
-// report the exceeded limit to the client only if logExcess succeeds. Until the rollback is in the log, another
-// node that has run the same statement may still commit the transaction.
-func (t *SQLTransaction) logExcess(ctx context.Context) error {
-	_, err := t.Rollback(ctx, nil)
-	if err == nil || fault.Is(err, fault.TransactionEnded) {
-		return err
-	}
-	return fault.New(fault.Timeout,
-		"the transaction has exceeded a limit on this node, but its rollback is not confirmed: %v", err)
-}
-
-// commitRefusal returns the error for committing a transaction that was rolled back because it exceeded a
-// limit.
-func commitRefusal(excess *sqlite.Excess) *fault.Error {
-	if excess.Op == record.StepCheck {
-		return excess.Result.Fault
-	}
-	return fault.New(fault.TransactionEnded,
-		"an earlier statement has rolled the transaction back: %s", excess.Result.Fault.Message)
-}
-
 // Rollback ends the transaction and discards its changes.
 func (t *SQLTransaction) Rollback(ctx context.Context, w *Write) (offset uint64, err error) {
 	res, err := t.propose(ctx, record.StepRollback, nil, w)
@@ -366,7 +348,7 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 		if refusal := t.settle(ctx); refusal != nil {
 			// Return the refusal only if the rollback succeeds. A failed rollback may mean that an earlier call of
 			// Commit has already committed the transaction. The StepCommit below then reports the actual outcome.
-			if offset, err := t.Rollback(ctx, nil); err == nil {
+			if offset, err := t.abort(ctx); err == nil {
 				return offset, refusal.At(offset)
 			}
 		}
@@ -382,11 +364,17 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 // commit does not block on these statements. It returns an error if the commit must be refused, for example
 // because the transaction has exceeded a limit.
 func (t *SQLTransaction) settle(ctx context.Context) (refusal *fault.Error) {
-	if p := t.local().Progress(); p.Busy || p.Unchecked || p.Took >= sqlite.LongStep {
+	p := t.local().Progress()
+	if p.Busy || p.Unchecked || p.Took >= sqlite.LongStep {
 		refusal = t.awaitWork(ctx)
+		p = t.local().Progress()
+		if failed, _ := t.local().Aborted(); failed != nil { // Another request has noticed the failure first.
+			return commitRefusal(failed)
+		}
 	}
-	if excess := t.local().Progress().Excess; excess != nil {
-		return commitRefusal(excess)
+	// A violated foreign key is left to the commit record, whose result is stored under the idempotency key.
+	if p.Excess != nil || p.Failed != nil && p.Failed.Op != record.StepCheck {
+		return commitRefusal(p.Failed)
 	}
 	return refusal
 }
@@ -405,7 +393,7 @@ func (t *SQLTransaction) awaitWork(ctx context.Context) *fault.Error {
 	switch p, ok := local.Wait(running); {
 	case ok:
 		return awaitLanes(ctx, t.s.n.Members, p.Took)
-	case timedOut(running):
+	case timedOut(running) || t.outlived():
 		return sqlite.ErrTimeout
 	}
 	return nil

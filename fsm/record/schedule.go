@@ -52,7 +52,8 @@ func (r *Reader) schedule() (s Schedule) {
 
 // SQLAbort ends an SQL request that is running in the background, and refuses it. It is proposed when the
 // leader could not finish the request, usually because the request exceeded a limit there. From
-// FormatSQLLimits on, an operator can also use it to end any transaction that holds the SQL write lock.
+// FormatSQLLimits on, it also rolls back a client's transaction, for an operator or because a step has failed.
+// Step is then the number of the failed step, counted from 1, or zero. Only Transaction affects that result.
 //
 // Layout: kind, transaction, step, result as a byte string.
 type SQLAbort struct {

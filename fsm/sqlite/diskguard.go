@@ -157,7 +157,7 @@ func (s *session) guarded(step *Step, run func() (Outcome, error)) (Outcome, err
 	}
 	res := record.Result{Kind: record.KindSQLExec, Fault: s.guard.refused}
 	s.ended, s.excess = true, &Excess{Step: number, Op: step.Op, Result: res}
-	o = Outcome{Result: res.Append(nil), Ended: true, Excess: s.excess}
+	o = Outcome{Result: res.Append(nil), Ended: true, Excess: s.excess, fault: res.Fault}
 	return o, s.discard()
 }
 

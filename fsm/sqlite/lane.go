@@ -74,6 +74,7 @@ type Lane struct {
 	evicted  int // the number of leading outcomes whose Result was evicted
 	bytes    int // the total size of the retained results
 	took     time.Duration
+	failed   *FailedStep
 	err      error         // a local failure, or ErrLaneClosed
 	changed  chan struct{} // closed and replaced after each change
 }
@@ -85,6 +86,7 @@ type Outcome struct {
 	Ended  bool       // the transaction is rolled back
 	Excess *Excess    // set if this step or an earlier step has exceeded a limit on this node
 
+	fault     *fault.Error       // the fault in Result, or nil
 	changes   *record.SQLChanges // the changed rows; set only if Lane.slowRequest is true
 	needed    bool               // true if apply will read Result, so that it must not be evicted
 	unchecked bool               // foreign keys were off, so the commit must check all tables
@@ -97,6 +99,13 @@ type Excess struct {
 	Step   uint64 // the zero-based index of the step
 	Op     record.SQLStepOp
 	Result record.Result // the result that refuses the step for exceeding the limit
+}
+
+// FailedStep describes the step whose failure has rolled a transaction back. It is immutable.
+type FailedStep struct {
+	Number uint64 // counted from 1
+	Op     record.SQLStepOp
+	Fault  *fault.Error
 }
 
 func newLane(readers *Queries, steps []Step) *Lane {
@@ -161,6 +170,7 @@ type Progress struct {
 	Unchecked  bool          // true if foreign keys must be checked with a record.StepCheck before the commit
 	Took       time.Duration // the total running time of the steps so far
 	Excess     *Excess       // nil unless a step has exceeded a cost limit
+	Failed     *FailedStep   // nil unless a step has rolled the transaction back, as every Excess does
 	Changed    <-chan struct{}
 }
 
@@ -179,6 +189,7 @@ func (l *Lane) Progress() Progress {
 		AwaitsRoom: n < len(l.steps) && l.err == nil && l.awaitsRoom.Load(),
 		Unchecked:  last.unchecked,
 		Excess:     last.Excess,
+		Failed:     l.failed,
 		Took:       l.took,
 		Changed:    l.changed,
 	}
@@ -330,6 +341,9 @@ func (l *Lane) startOver(s *session, n int) (o Outcome, err error) {
 // keep stores o, and evicts the oldest results while their total size exceeds maxLaneResults. It is called
 // with mu held.
 func (l *Lane) keep(o Outcome) {
+	if n := len(l.outcomes); o.Ended && l.failed == nil {
+		l.failed = &FailedStep{Number: uint64(n + 1), Op: l.steps[n].Op, Fault: o.fault}
+	}
 	l.outcomes = append(l.outcomes, o)
 	l.bytes += len(o.Result)
 	for ; l.bytes > maxLaneResults && l.evicted < len(l.outcomes)-1 && !o.needed; l.evicted++ {

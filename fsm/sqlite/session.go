@@ -78,7 +78,8 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		s.excess = &Excess{Step: s.steps, Op: step.Op, Result: res}
 	}
 	s.steps++
-	o.Result, o.Ended, o.Excess = res.Append(nil), s.ended, s.excess
+	o.Result, o.fault = res.Append(nil), res.Fault
+	o.Ended, o.Excess = s.ended, s.excess
 	for i := range res.SQL {
 		o.Types = append(o.Types, res.SQL[i].Types)
 	}

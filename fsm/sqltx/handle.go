@@ -192,7 +192,7 @@ func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPositi
 // Draft runs a step on this node without logging it. The parameter after is the position of the last step
 // that the client has seen, op and data are the fields of a record.SQLStep, and now is the store's time. If
 // ok is false, the caller must propose the step to the log, together with the steps that Handle.Drafts
-// returns.
+// returns. In that case, a.Position is set if the step has begun to run.
 func (h Handle) Draft(
 	ctx context.Context, after record.SQLPosition, op record.SQLStepOp, data []byte, now int64,
 ) (a Answer, ok bool) {
@@ -211,7 +211,7 @@ func (h Handle) Draft(
 	defer cancel()
 	o, err := lane.Outcome(ctx, draft.Step)
 	if err != nil {
-		return a, false
+		return Answer{Position: draft.SQLPosition}, false
 	}
 	a = newAnswer(o, draft.SQLPosition, 0)
 	a.Salt, a.Drafts = draft.Salt, count

@@ -194,7 +194,7 @@ func (s *Scheduler) Abort(c *record.Change, index uint64, rec []byte) (record.Re
 	t := s.Table.slowRequest(a.Transaction)
 	if err == nil && t == nil && c.Format >= record.FormatSQLLimits {
 		if t = s.Table.open[a.Transaction]; t != nil {
-			return done, s.Table.rollback(t)
+			return done, s.Table.abort(t, t.failedStep(&a))
 		}
 		done.Fault = ErrEnded
 	}

@@ -12,6 +12,7 @@
 //	secrets.go      the inputs of the steps' random numbers
 //	drafts.go       steps that a node runs before they are in the log
 //	handle.go       the results and queries of a transaction, on the node that serves its client
+//	aborted.go      the failed steps of transactions that have just been rolled back
 //	limits.go       the timeouts that clients set
 //	agenda.go       what the leader has to propose
 //	waiters.go      results that arrive after the entry of their request

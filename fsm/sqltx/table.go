@@ -86,6 +86,7 @@ type Table struct {
 	deadline     int64                   // the earliest deadline in the lock queue, or 0 if it is empty
 	waiting      int                     // the length of the lock queue
 	waitingBytes int
+	aborted      []aborted // the latest aborted transactions, oldest first; local to this node
 }
 
 func newTable(db *sqlite.Store) *Table {
@@ -315,8 +316,12 @@ func (tb *Table) commit(c *record.Change, index uint64, t *transaction) (refused
 	return tb.db.CommitLane(c, index)
 }
 
-func (tb *Table) rollback(t *transaction) (err error) {
+func (tb *Table) rollback(t *transaction) error { return tb.abort(t, nil) }
+
+// abort rolls t back. failed is the step that the log names as the cause, or nil.
+func (tb *Table) abort(t *transaction, failed *sqlite.FailedStep) (err error) {
 	if t == tb.holder {
+		tb.noteAborted(t, failed)
 		err = tb.db.RollbackLane()
 	}
 	tb.remove(t)
