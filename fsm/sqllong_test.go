@@ -1,9 +1,12 @@
 package fsm_test
 
 import (
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -75,35 +78,50 @@ func TestLongTransactionSurvivesASnapshot(t *testing.T) {
 	}
 }
 
+// diskForWAL returns the configuration of a node whose disk is full while its WAL exceeds 12 MiB, until enlarge is
+// called.
+func diskForWAL(t *testing.T) (cfg fsm.Config, enlarge func()) {
+	var enlarged atomic.Bool
+	cfg = onDisk(t.TempDir())
+	wal := fsm.SQLPath(cfg.Dir, cfg.SQL) + "-wal"
+	cfg.Space = space.New(func() uint64 {
+		if info, err := os.Stat(wal); err == nil && info.Size() > 12<<20 && !enlarged.Load() {
+			return 0
+		}
+		return 1 << 40
+	})
+	return cfg, func() { enlarged.Store(true) }
+}
+
+// TestStatementWithoutRoom runs a statement that fits in the page cache, but not on the disk. It takes no time on the
+// test's clock, as on a very fast machine.
 func TestStatementWithoutRoom(t *testing.T) {
 	t.Parallel()
-	// fullDisk returns a configuration whose disk space check passes once, and then fails the given number
-	// of times. The first failure is measured twice, before and after the statement asks for room.
-	fullDisk := func(refusals int64) fsm.Config {
-		var checks atomic.Int64
-		cfg := onDisk(t.TempDir())
-		cfg.Space = space.New(func() uint64 {
-			if n := checks.Add(1); 1 < n && n <= 2+refusals {
-				return 0
-			}
-			return 1 << 40
-		})
-		return cfg
-	}
-	const fill = "CREATE TABLE big AS SELECT zeroblob(1000000) FROM generate_series(1, 30)"
-	l := newSQLLogOf(t, record.FormatVersioned, fullDisk(1))
-	if f := l.limited(trusted, fill); f == nil || f.Code != fault.InsufficientStorage {
-		t.Fatal(f)
-	}
-	if bytes := l.f.SQLUsage().FileBytes(); bytes > 10<<20 {
-		t.Errorf("the refused statement has left %d bytes", bytes)
-	}
-	for _, sql := range []string{fill, "INSERT INTO t SELECT count(*) FROM big"} {
-		if f := l.limited(trusted, sql); f != nil {
-			t.Fatal(f)
+	synctest.Test(t, func(t *testing.T) {
+		const fill = "CREATE TABLE big AS SELECT zeroblob(1000000) FROM generate_series(1, 30)"
+		cfg, enlarge := diskForWAL(t)
+		l := newSQLLogOf(t, record.FormatVersioned, cfg)
+		if f := l.limited(trusted, fill); f == nil || f.Code != fault.InsufficientStorage {
+			t.Fatalf("the statement returns %v", f)
 		}
-	}
-	l.wantRows(opened(t, fullDisk(2)), 0, "30")
+		if bytes := l.f.SQLUsage().FileBytes(); bytes > 10<<20 {
+			t.Errorf("the refused statement has left %d bytes", bytes)
+		}
+		enlarge()
+		for _, sql := range []string{fill, "INSERT INTO t SELECT count(*) FROM big"} {
+			if f := l.limited(trusted, sql); f != nil {
+				t.Fatal(f)
+			}
+		}
+
+		// A follower cannot refuse the committed statement, so it waits for room.
+		cfg, enlarge = diskForWAL(t)
+		later := time.AfterFunc(time.Minute, enlarge)
+		l.wantRows(opened(t, cfg), 0, "30")
+		if later.Stop() {
+			t.Error("the follower has not waited for room")
+		}
+	})
 }
 
 // TestStatementThatLiftsLimitsIsNoDraft checks that a statement which lifts the default limits is logged

@@ -41,6 +41,8 @@ type diskGuard struct {
 	// within this size.
 	walBytes int64
 	refused  *fault.Error // set once a check has found too little disk space
+	// spilledPages is how much the tables had grown in this transaction when the cache was last written to the WAL.
+	spilledPages int64
 	// startedOver is true if the Lane has already rolled its transaction back once to empty the WAL.
 	startedOver bool
 
@@ -66,6 +68,12 @@ func (g *diskGuard) allows(bytes int, write bool) bool {
 		g.refused = g.checkSpace()
 	}
 	return g.refused == nil && g.w.ctx.Err() == nil
+}
+
+// hasUnseenGrowth reports whether the tables have grown so much within the page cache that a check is due. The cache must
+// then be written while the guard can still refuse the step, however quick the step was.
+func (g *diskGuard) hasUnseenGrowth() bool {
+	return (g.w.growth.pages()-g.spilledPages)*pageSize >= checkedBytes
 }
 
 // checkSpace returns a refusal unless the disk has room for the next writes, and for the checkpoint that

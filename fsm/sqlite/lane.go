@@ -314,7 +314,8 @@ func (l *Lane) runStep(s *session, n int) (Outcome, error) {
 	step, began := l.step(n), time.Now()
 	return s.guarded(&step, func() (Outcome, error) {
 		o, err := s.run(&step)
-		if err == nil && !o.Ended && (time.Since(began) > LongStep || s.guard.mayOverflowVolume()) {
+		if err == nil && !o.Ended && (time.Since(began) > LongStep || s.guard.hasUnseenGrowth() || s.guard.mayOverflowVolume()) {
+			s.guard.spilledPages = s.w.growth.pages()
 			err = s.w.spill()
 		}
 		return o, err
