@@ -54,22 +54,29 @@ func (r *run) generateQueries() {
 // several queries, which connections of different users follow.
 func (r *run) generateSubscriptions() {
 	for i, q := range r.queries {
-		r.subscriptions = append(r.subscriptions, &subscription{run: r, picked: []int{i}, token: r.tokenOf(q.user)})
+		r.subscribe(q.user).picked = []int{i}
 	}
 	for range lists {
 		list := r.random.Perm(plainQueries + calls)[:2+r.random.IntN(15)]
 		for viewer := range viewers {
 			user := 1 + viewer%users
-			s := &subscription{run: r, token: r.tokenOf(user)}
+			s := r.subscribe(user)
 			for _, i := range list {
 				if i >= plainQueries {
 					i += (user - 1) * calls
 				}
 				s.picked = append(s.picked, i)
 			}
-			r.subscriptions = append(r.subscriptions, s)
 		}
 	}
+}
+
+// subscribe adds a subscription without queries. It starts at the latest state, because a follower may still be at an
+// earlier offset, for which the history has no state.
+func (r *run) subscribe(user int) *subscription {
+	s := &subscription{run: r, token: r.tokenOf(user), offset: r.history.latest().offset}
+	r.subscriptions = append(r.subscriptions, s)
+	return s
 }
 
 func (r *run) tokenOf(user int) string {

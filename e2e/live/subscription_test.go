@@ -25,7 +25,7 @@ type subscription struct {
 	*run
 	picked []int // the indexes of its statements in run.queries
 	token  string
-	offset uint64 // the offset of the latest event on any connection
+	offset uint64 // the offset of the latest event on any connection, or of the state at which it was created
 
 	// The remaining fields belong to the current connection. stream is nil if there is no connection.
 	stream  *harness.Stream
