@@ -2391,7 +2391,7 @@ paths:
         with the same clock and random numbers, and cause one event.
 
         A script is a text of many statements, such as a dump. Send it as `sql` with `"script": true`, or as the body with the type
-        `application/sql`. `PRAGMA foreign_keys=OFF` holds until the end of the request, when all rows are checked.
+        `application/sql`. `PRAGMA foreign_keys=OFF` holds until the end of the request, when the foreign keys are checked.
 
         While another transaction or a slow statement holds the write lock, the request waits. Within a `transaction`, a single statement
         may also be `SAVEPOINT`, `RELEASE` or `ROLLBACK TO`, and the pragmas about foreign keys stay in effect until the commit.

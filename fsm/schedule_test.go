@@ -279,12 +279,21 @@ func TestCompilingCountsAlsoWhenCached(t *testing.T) {
 	}
 }
 
+// TestCommitNeedsAMeasuredCheckOfAllTables checks that apply never waits for a check of foreign keys that may read tables.
 func TestCommitNeedsAMeasuredCheckOfAllTables(t *testing.T) {
 	t.Parallel()
-	l := newSQLLog(t)
-	id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
-	l.do(&record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(t, "PRAGMA foreign_keys=OFF; INSERT INTO t VALUES(1)", true))})
-	if res := l.do(sqlStep(id, record.StepCommit, "")).done(); !sqltx.IsUnsettled(res) {
-		t.Errorf("without the check, the commit has %+v", res)
+	for _, c := range []struct {
+		format    uint64
+		table     string
+		unsettled bool
+	}{{record.FormatChangedKeys - 1, "t", true}, {record.FormatVersioned, "child", true}, {record.FormatVersioned, "t", false}} {
+		l := newSQLLogOf(t, c.format, onDisk(t.TempDir()))
+		asScript(l, c.format, "CREATE TABLE child(id INTEGER PRIMARY KEY REFERENCES child)")
+		id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+		script := sqlScript(t, "PRAGMA foreign_keys=OFF; INSERT INTO "+c.table+" VALUES(1)", true)
+		l.do(&record.SQLStep{Transaction: id, Data: record.Encode(script)})
+		if res := l.do(sqlStep(id, record.StepCommit, "")).done(); sqltx.IsUnsettled(res) != c.unsettled {
+			t.Errorf("%+v: without the check, the commit has %+v", c, res)
+		}
 	}
 }

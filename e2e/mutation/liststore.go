@@ -276,6 +276,14 @@ var storeMutations = []mutation{
 		by:     test("cmd/kissvdb/deploy", "TestRebuildKeepsRows"), says: "the deleted rows are",
 	},
 	{
+		name:   "unwatched-parent",
+		breaks: "a transaction with foreign keys off adds no orphan",
+		file:   "fsm/sqlite/suspects.go",
+		old:    "u.Op != sqlite3.AUTH_INSERT && !r.keeps(u, key)",
+		new:    "u.Op == sqlite3.AUTH_DELETE",
+		by:     test("fsm/sqlite", "TestSuspectsAgainstFullCheck"), says: "the last refusal is",
+	},
+	{
 		name:   "forgotten-pragma",
 		breaks: "a rebuild over libSQL keeps the child rows while other connections turn foreign keys on",
 		file:   "api/hrana/reminder.go",

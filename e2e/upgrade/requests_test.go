@@ -116,6 +116,11 @@ var sqlExchanges = []exchange{
 	},
 	{request: `POST /v1/sql/commit {"transaction":"TX"}`},
 	{request: `POST /v1/sql/query {"sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1},{"id":2}]}`},
+	{request: `POST /v1/sql/exec {"script":true,"sql":"PRAGMA foreign_keys=OFF; UPDATE NAME SET parent = 2 WHERE id = 1"}`},
+	{
+		request: `POST /v1/sql/exec {"script":true,"sql":"PRAGMA foreign_keys=OFF; DELETE FROM NAME WHERE id = 1"}`,
+		answer:  `{"sqlite_code":"SQLITE_CONSTRAINT_FOREIGNKEY"}`,
+	},
 	// This statement is so slow that the nodes run it in the background, instead of while they apply its
 	// log entry.
 	{

@@ -50,6 +50,7 @@ type authorizer struct {
 	reads       []string // tables that the statement reads
 	writes      []string // tables whose rows the statement may change
 	alters      []string // tables that are altered, dropped, or made by CREATE TABLE AS
+	redefines   []string // see statement.redefines
 	// created is the name in a CREATE TABLE. If the statement turns out to be CREATE TABLE AS SELECT, the
 	// name is moved to the list a.alters.
 	created string
@@ -62,7 +63,7 @@ type authorizer struct {
 func (a *authorizer) begin(sql string) {
 	a.sql = sql
 	a.client, a.scriptOnly, a.schema, a.reason = true, false, false, nil
-	a.temporary, a.listsTables, a.defines = false, false, ""
+	a.temporary, a.listsTables, a.defines, a.redefines = false, false, "", nil
 	a.reads, a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, nil, "", "", false
 }
 
@@ -115,6 +116,17 @@ func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, 
 		a.drops = true
 	case sqlite3.AUTH_ALTER_TABLE:
 		a.alters = append(a.alters, name4th)
+	}
+}
+
+// recordDefinitions records the tables and views whose definition or indexes an action changes.
+func (a *authorizer) recordDefinitions(action sqlite3.AuthorizerActionCode, name3rd, name4th string) {
+	switch action {
+	case sqlite3.AUTH_CREATE_TABLE, sqlite3.AUTH_CREATE_VTABLE, sqlite3.AUTH_CREATE_VIEW,
+		sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_VTABLE, sqlite3.AUTH_DROP_VIEW:
+		a.redefines = append(a.redefines, name3rd)
+	case sqlite3.AUTH_ALTER_TABLE, sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_DROP_INDEX:
+		a.redefines = append(a.redefines, name4th)
 	}
 }
 
@@ -182,6 +194,7 @@ func (a *authorizer) authorize(
 		return sqlite3.AUTH_OK
 	}
 	a.recordTables(action, name3rd, name4th)
+	a.recordDefinitions(action, name3rd, name4th)
 	switch action {
 	case sqlite3.AUTH_READ:
 		if name, ok := strings.CutPrefix(strings.ToLower(name3rd), "pragma_"); ok && !a.checksAddedColumn(name) {

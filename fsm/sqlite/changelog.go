@@ -21,8 +21,9 @@ import (
 // the hook, so that it stays fast on a large table. The first rows of that table are read beforehand, to be
 // listed in the event.
 type changeLog struct {
-	c   *conn
-	all record.SQLChanges
+	c     *conn
+	all   record.SQLChanges
+	onRow func(*sqlite3.PreUpdateData) // sees every changed row of the main database
 
 	// keyed is true if the primary keys of changed rows are captured, as they are from record.FormatSQLKeys
 	// on.
@@ -55,6 +56,7 @@ type changeLog struct {
 	shadow       map[string]bool        // keyed by table name
 	loaded       map[string]fullText    // keyed by table name; see loadSettings
 	primaryKeys  map[string]*primaryKey // keyed by table name
+	relations    map[string]*relations  // keyed by table name
 }
 
 // begin starts capturing the changes of a record.
@@ -76,7 +78,7 @@ func (l *changeLog) end() {
 
 // invalidate drops the cached properties of tables after a possible schema change.
 func (l *changeLog) invalidate() {
-	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys = nil, nil, nil, nil, nil
+	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys, l.relations = nil, nil, nil, nil, nil, nil
 }
 
 // forgetStatements clears the statement cache. It is called when cached statements may start to write to
@@ -101,6 +103,7 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Schema == tempSchema {
 		return
 	}
+	l.onRow(&u)
 	if !slices.Contains(l.mayWrite, u.Table) {
 		return // Events omit shadow tables and SQLite's internal tables.
 	}

@@ -18,6 +18,7 @@ type statement struct {
 	readsFrom   []string // tables that are read, including through views and triggers
 	writes      []string // tables whose rows may change, including through triggers and foreign keys
 	alters      []string // tables that are altered, dropped, or made by CREATE TABLE AS
+	redefines   []string // tables and views that are created, altered or dropped, or gain or lose an index
 	creates     string   // the table that the statement creates
 	defines     string   // the table, index, view or trigger that the statement creates
 	drops       bool     // the statement drops the table alters[0]
@@ -41,6 +42,7 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 		Stmt: stmt, program: engine.ProgramOf(stmt), params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
 		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
 		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables, defines: a.defines,
+		redefines: a.redefines,
 	}
 	s.size = s.Status(sqlite3.STMTSTATUS_MEMUSED, false)
 	if readsCatalog {

@@ -28,6 +28,7 @@
 //	catalog.go                                   hiding the replay log from the lists of tables
 //	validate.go                                  checks before a statement is proposed
 //	scriptexec.go, foreignkeys.go, orphans.go    results of a script; foreign keys
+//	suspects.go, recheck.go, references.go       checking only the foreign keys that a transaction may have violated
 //	scratch.go                                   temporary files that behave alike on all nodes
 //	limits.go, growth.go                         the limits on a statement's work, and on the growth of the tables
 //	resultlimit.go                               the limits on returned rows
@@ -87,7 +88,8 @@
 //     TestQueryDoesNotFixTheColumnsOfAView, TestViewWithTheNameOfAShadowTable, TestColumnNamesHaveNoHistory).
 //  9. The preupdate hook reports every written row, except for virtual tables, truncated tables and CREATE TABLE
 //     AS. Virtual tables are written through three xUpdate methods (changelog.go, rowdigest.go; TestChanges,
-//     TestMirror, TestStampExposesAnotherValue).
+//     TestMirror, TestStampExposesAnotherValue). PRAGMA foreign_key_check compares a child's value in the affinity
+//     and the collation of the parent's index (recheck.go; TestSuspectsAgainstFullCheck).
 //  10. The authorizer sees every table that a statement may write, and every read of a root page (authorize.go;
 //     TestChangesOfCachedStatements, TestRootPageIsHidden). It sees the column that an UPDATE sets just before
 //     the columns of its condition (TestDropMovesRootPages).

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -26,7 +27,22 @@ type foreignKeys struct {
 	schemaChanged func()
 
 	keySettings
-	orphans []tableOrphans // the counts of noteOrphans, or nil if there were no orphans
+	evidence
+
+	// The fields below describe the current statement.
+	watched  map[string]*relations // the tables whose rows may become suspects
+	firstRow int                   // the index in suspects.rows of the statement's first suspect
+}
+
+// evidence is what a transaction has collected for the check at its end. A refused record must leave it as it was,
+// because a node that repeats the transaction on a new connection skips that record.
+type evidence struct {
+	suspects suspects
+	// watching is true while the suspects cover all changes since foreign keys were turned off. The orphans have not been
+	// counted then.
+	watching bool
+	affected bool           // a watched statement may have changed the number of orphans
+	orphans  []tableOrphans // the counts of noteOrphans, or nil if there were no orphans
 }
 
 // keySettings holds the foreign key settings that a client has changed. They last until the end of the
@@ -39,10 +55,10 @@ type keySettings struct {
 }
 
 // perform carries out the action of x, a statement that is not passed to SQLite, such as PRAGMA foreign_keys.
-func (k *foreignKeys) perform(x *record.SQLStatement, rules rules) error {
+func (k *foreignKeys) perform(x *record.SQLStatement, op *operation) error {
 	switch x.Action {
 	case record.SQLForeignKeysOff:
-		return k.turnOff(string(x.SQL), rules)
+		return k.turnOff(string(x.SQL), op)
 	case record.SQLForeignKeysOn:
 		k.off = false
 		return k.enforce(true)
@@ -54,21 +70,52 @@ func (k *foreignKeys) perform(x *record.SQLStatement, rules rules) error {
 }
 
 // turnOff carries out the given PRAGMA foreign_keys.
-func (k *foreignKeys) turnOff(pragma string, rules rules) error {
+func (k *foreignKeys) turnOff(pragma string, op *operation) error {
 	switch {
-	case !rules.allowsOrphans:
+	case !op.rules.allowsOrphans:
 	case syntax.KeepsOrphans(pragma):
 		if err := k.allowOrphans(); err != nil {
 			return err
 		}
-		k.keepsOrphans = true
+		k.keepsOrphans, k.watching = true, false
 	case !k.wereOff:
-		if err := k.noteOrphans(); err != nil {
+		if err := k.beginUnenforced(op); err != nil {
 			return err
 		}
 	}
 	k.off, k.wereOff = true, true
 	return k.enforce(false)
+}
+
+// beginUnenforced is called when a transaction first turns foreign keys off.
+func (k *foreignKeys) beginUnenforced(op *operation) error {
+	if !op.rules.checksChangedKeys || op.countsFirst || k.hasViolations() {
+		return k.noteOrphans(op.quota)
+	}
+	k.watching = true
+	if k.suspects.isEmpty() {
+		return nil
+	}
+	return k.countIfMarked(op.quota) // The transaction has changed the schema; see countInTime.
+}
+
+// hasViolations reports whether SQLite has counted violations that it has deferred.
+func (k *foreignKeys) hasViolations() bool {
+	deferred, postponed := k.c.host.Violations()
+	return deferred != 0 || postponed != 0
+}
+
+// afterRollback must follow a rollback to a client's savepoint, which can bring back violations from before foreign
+// keys were turned off.
+func (k *foreignKeys) afterRollback() {
+	if k.watching && k.hasViolations() {
+		k.suspects.all = true
+	}
+}
+
+// mayNeedLongCheck reports whether check may have to read tables.
+func (k *foreignKeys) mayNeedLongCheck() bool {
+	return k.wereOff && (!k.watching || !k.suspects.isEmpty())
 }
 
 // enforce turns foreign key enforcement on or off. Unlike PRAGMA foreign_keys, it works inside a
@@ -82,7 +129,7 @@ func (k *foreignKeys) enforce(on bool) error {
 // reset restores the default foreign key settings.
 func (k *foreignKeys) reset() (err error) {
 	was := k.keySettings
-	k.keySettings, k.orphans = keySettings{}, nil
+	k.keySettings, k.evidence = keySettings{}, evidence{}
 	if was.off {
 		err = k.enforce(true)
 	}
@@ -92,32 +139,48 @@ func (k *foreignKeys) reset() (err error) {
 	return err
 }
 
-// check refuses a record that leaves rows that violate a foreign key.
-func (k *foreignKeys) check(rules rules) error {
+// check refuses a record that leaves rows that violate a foreign key. It may return errUncounted. The quota may be nil.
+func (k *foreignKeys) check(rules rules, q *quota) error {
 	exact := rules.exactForeignKeys
 	deferred, postponed := k.c.host.Violations()
 	switch {
-	// SQLite's violation count is unreliable if enforcement was off, so all rows are checked below.
+	// SQLite's violation count is unreliable if enforcement was off, so the rows are checked below.
 	case exact && k.wereOff:
 	case deferred > 0 || postponed > 0 || exact && deferred+postponed != 0:
 		return errForeignKey
 	case !k.wereOff:
 		return nil
 	}
-	return k.c.bounded(k.newBudget(), func() error {
-		if exact {
-			if err := k.checkReplayLogChildren(); err != nil {
-				return err
-			}
+	if exact {
+		if err := k.c.bounded(k.newBudget(), k.checkReplayLogChildren); err != nil {
+			return err
 		}
-		switch {
-		case k.keepsOrphans:
-			return nil
-		case k.orphans != nil:
-			return k.checkOrphans()
+	}
+	if k.keepsOrphans {
+		return nil
+	}
+	if k.watching {
+		if cleared, err := k.clearsSuspects(q); cleared || err != nil {
+			return err
 		}
-		return k.checkAllRows()
-	})
+	}
+	return k.c.bounded(k.newBudget(), func() error { return k.checkAllTables(q) })
+}
+
+// checkAllTables returns a refusal if the transaction has added an orphan to any table.
+func (k *foreignKeys) checkAllTables(q *quota) error {
+	if err := q.spendAll(); err != nil {
+		return err
+	}
+	if k.watching {
+		if marked, err := k.isMarked(); marked || err != nil {
+			return cmp.Or(err, errUncounted)
+		}
+	}
+	if k.orphans != nil {
+		return k.checkOrphans()
+	}
+	return k.checkAllRows()
 }
 
 // checkAllRows returns a refusal if a row of any table violates a foreign key.

@@ -89,7 +89,7 @@ type Outcome struct {
 	fault     *fault.Error       // the fault in Result, or nil
 	changes   *record.SQLChanges // the changed rows; set only if Lane.slowRequest is true
 	needed    bool               // true if apply will read Result, so that it must not be evicted
-	unchecked bool               // foreign keys were off, so the commit must check all tables
+	unchecked bool               // foreign keys were off, so the commit may have to read tables
 }
 
 // Excess describes the step at which a Lane has exceeded a cost limit on this node. Another node may stay

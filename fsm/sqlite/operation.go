@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -22,6 +23,8 @@ type operation struct {
 	approved bool
 	open     bool // true if the transaction continues, so foreign keys are checked later
 	cost     int  // the number of steps that the record took
+	// countsFirst is true if PRAGMA foreign_keys=OFF counts the orphans at once; see errUncounted.
+	countsFirst bool
 	// temporary is the value of writer.temporary before the record, and fingerprint is a hash of what the record
 	// has returned and written. Both are set once the record has succeeded.
 	temporary   bool
@@ -93,6 +96,14 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 			return execResult{}, nil, err
 		}
 		return w.tryExec(op, true)
+	}
+	if errors.Is(err, errUncounted) {
+		*left, op.countsFirst = before, true
+		w.forgetSchema()
+		if err := w.rollbackRecord(); err != nil {
+			return execResult{}, nil, err
+		}
+		return w.tryExec(op, fresh)
 	}
 	if err != nil {
 		f, err := w.refuse(err, &op)
@@ -198,7 +209,7 @@ func (w *writer) settle(op operation, changes *record.SQLChanges) error {
 	if err := w.prepareCommit(); err != nil || op.open {
 		return err
 	}
-	if err := w.keys.check(op.rules); err != nil {
+	if err := w.keys.check(op.rules, op.quota); err != nil {
 		return err
 	}
 	if op.rules.exactForeignKeys {

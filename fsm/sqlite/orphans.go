@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
@@ -28,21 +29,43 @@ type tableOrphans struct {
 	invalid error
 }
 
+// errUncounted means that a suspect is an orphan, but may have been one before. To find out, the transaction must run
+// again with operation.countsFirst. Counting in every transaction would instead make each write scan all tables.
+var errUncounted = errors.New("sqlite: the orphans have not been counted")
+
+func (k *foreignKeys) isMarked() (bool, error) {
+	marks, err := k.c.countRows(sqlOrphansMark)
+	return marks > 0, err
+}
+
 // allowOrphans marks the database, unless it has the mark already.
 func (k *foreignKeys) allowOrphans() error {
-	if marks, err := k.c.countRows(sqlOrphansMark); marks > 0 || err != nil {
+	if marked, err := k.isMarked(); marked || err != nil {
 		return err
 	}
 	k.schemaChanged()
 	return k.c.db.Exec(sqlMarkOrphans)
 }
 
-// noteOrphans counts the orphans that exist when a transaction first turns foreign keys off.
-func (k *foreignKeys) noteOrphans() error {
-	if marks, err := k.c.countRows(sqlOrphansMark); marks == 0 || err != nil {
+// countIfMarked makes a transaction in a marked database count orphans instead of collecting suspects.
+func (k *foreignKeys) countIfMarked(q *quota) error {
+	if marked, err := k.isMarked(); !marked || err != nil {
 		return err
 	}
-	if deferred, postponed := k.c.host.Violations(); deferred != 0 || postponed != 0 {
+	k.watching = false
+	return k.noteOrphans(q)
+}
+
+// noteOrphans counts the orphans that existed when the transaction first turned foreign keys off. No statement may have
+// affected a foreign key since then.
+func (k *foreignKeys) noteOrphans(q *quota) error {
+	if marked, err := k.isMarked(); !marked || err != nil {
+		return err
+	}
+	if err := q.spendAll(); err != nil {
+		return err
+	}
+	if k.hasViolations() {
 		return nil // The transaction has caused violations itself, which must not be taken for existing orphans.
 	}
 	return k.c.bounded(k.newBudget(), func() error {

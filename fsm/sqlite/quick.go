@@ -51,6 +51,9 @@ func (q *quota) spend(steps int) error {
 	return nil
 }
 
+// spendAll charges q for work whose cost follows the size of a table, and therefore returns errSlow unless q is nil.
+func (q *quota) spendAll() error { return q.spend(quickSteps + 1) }
+
 // progress counts steps of the current statement, and reports whether it may go on.
 func (q *quota) progress(steps int) bool {
 	q.running += steps
@@ -58,7 +61,7 @@ func (q *quota) progress(steps int) bool {
 }
 
 // start charges q for the part of a statement's cost that is known before the statement runs.
-func (q *quota) start(s *record.SQLStatement) error {
+func (q *quota) start(s *record.SQLStatement, rules rules) error {
 	if q == nil {
 		return nil
 	}
@@ -66,7 +69,7 @@ func (q *quota) start(s *record.SQLStatement) error {
 	for v := range s.Params.All {
 		steps += 1 + len(v.Bytes)/engine.BytesPerStep
 	}
-	if steps <= quickSteps && hidesWork(s) {
+	if steps <= quickSteps && hidesWork(s, rules) {
 		steps += quickSteps
 	}
 	return q.spend(steps)
@@ -85,7 +88,7 @@ func (q *quota) compile(s *statement) error {
 
 // hidesWork reports whether s can process a whole table in a few VM steps, so that counting steps
 // underestimates its cost.
-func hidesWork(s *record.SQLStatement) bool {
+func hidesWork(s *record.SQLStatement, rules rules) bool {
 	sql := string(s.SQL)
 	switch syntax.FirstWord(sql) {
 	case "DROP", "ALTER":
@@ -102,6 +105,6 @@ func hidesWork(s *record.SQLStatement) bool {
 			}
 		}
 	}
-	// Turning foreign keys off causes a check of all tables at the end of the request.
-	return s.Action == record.SQLForeignKeysOff
+	// In older formats, turning foreign keys off causes a check of all tables at the end of the request.
+	return s.Action == record.SQLForeignKeysOff && !rules.checksChangedKeys
 }

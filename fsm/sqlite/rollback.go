@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -223,7 +224,13 @@ func (w *writer) undo() error {
 func (w *writer) control(sql string) error {
 	w.forgetSchema()
 	w.done = append(w.done, operation{control: sql})
-	return recovering(func() error { return w.c.db.Exec(sql) })
+	return recovering(func() error {
+		err := w.c.db.Exec(sql)
+		if strings.HasPrefix(sql, "ROLLBACK") {
+			w.keys.afterRollback()
+		}
+		return err
+	})
 }
 
 // detach hands the writer over to a Lane, which uses it on a background goroutine. ctx is the Lane's

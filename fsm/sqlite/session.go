@@ -62,7 +62,7 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	case step.Op == record.StepExec:
 		res, o.changes, err = s.exec(step)
 	case step.Op == record.StepCheck:
-		res.Fault, err = s.endAfter(recovering(func() error { return s.w.keys.check(step.rules()) }))
+		res.Fault, err = s.checkKeys(step.rules())
 	default:
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))
@@ -84,8 +84,27 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		o.Types = append(o.Types, res.SQL[i].Types)
 	}
 	o.needed = s.shared != nil
-	o.unchecked = s.w.keys.wereOff && step.Op != record.StepCheck
+	o.unchecked = s.w.keys.mayNeedLongCheck() && step.Op != record.StepCheck
 	return o, err
+}
+
+// checkKeys checks the foreign keys of the transaction, and ends it if they are violated.
+func (s *session) checkKeys(rules rules) (*fault.Error, error) {
+	check := func() error { return s.w.keys.check(rules, nil) }
+	if err := recovering(check); !errors.Is(err, errUncounted) {
+		return s.endAfter(err)
+	}
+	for i := range s.w.done {
+		s.w.done[i].countsFirst = true
+	}
+	if err := s.w.reconnect(); err != nil {
+		s.ended = true
+		if c := s.w.c; !c.abandoned && c.host.IOErr == nil {
+			return errUnrepeatable, nil // For example, the disk has filled up since the first run.
+		}
+		return nil, err
+	}
+	return s.endAfter(recovering(check))
 }
 
 // endAfter handles the error of an internal statement. If err is not nil, endAfter ends the transaction and
@@ -111,7 +130,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	if err != nil {
 		return record.Result{}, nil, err
 	}
-	keys := s.w.keys.keySettings
+	keys, evidence := s.w.keys.keySettings, s.w.keys.evidence
 	all, f, err := s.w.exec(operation{
 		x: &x, rules: step.rules(), now: step.Time, seed: seed{step.Secret, step.Seed}, limits: step.Limits,
 		counters: s.counters, shared: s.shared, open: s.shared == nil, approved: s.approved,
@@ -122,6 +141,7 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 		// nodes could diverge: a node that has to rebuild the transaction on a new connection reruns only
 		// the successful records, and would lose the changed settings.
 		s.ended = err != nil || s.shared != nil || s.w.aborted || ExceedsLimit(f) || s.w.keys.keySettings != keys
+		s.w.keys.evidence = evidence
 		return res, nil, err
 	}
 	s.counters = all.counters

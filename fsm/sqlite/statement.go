@@ -14,7 +14,7 @@ import (
 
 // statement runs x, the statement of op with the given index, and charges its work to the given budget.
 func (w *writer) statement(op *operation, index int, x *record.SQLStatement, left *budget) (record.SQLResult, error) {
-	if err := left.quota.start(x); err != nil {
+	if err := left.quota.start(x, op.rules); err != nil {
 		return record.SQLResult{}, err
 	}
 	if isExempt(op.limits, x.SQL) {
@@ -25,7 +25,7 @@ func (w *writer) statement(op *operation, index int, x *record.SQLStatement, lef
 	if x.Action == record.SQLRun {
 		res, err = w.runStatement(op, index, x, left)
 	} else {
-		err = w.keys.perform(x, w.rules)
+		err = w.keys.perform(x, op)
 	}
 	if err == nil && x.ExpectRows.Set && res.RowsAffected != x.ExpectRows.Value {
 		err = fault.New(fault.RowsMismatch,
@@ -120,6 +120,9 @@ func (w *writer) startStatement(op *operation, index int, s *statement, params r
 	if err := w.log.start(s, index); err != nil {
 		return err
 	}
+	if err := w.keys.watch(s, op.quota); err != nil {
+		return err
+	}
 	w.reportWrites(s)
 	if op.rules.fullTextSettings {
 		if err := w.log.prepareFullText(w.log.mayWrite); err != nil {
@@ -134,7 +137,7 @@ func (w *writer) startStatement(op *operation, index int, s *statement, params r
 		return nil
 	}
 	if s.rewritesTable() {
-		return op.quota.spend(quickSteps + 1)
+		return op.quota.spendAll()
 	}
 	w.c.host.Meter.Counts, err = w.hiddenWorkOf(s)
 	return err

@@ -127,6 +127,7 @@ func (w *writer) tryConnect() error {
 	w.growth.connect(c)
 	w.replayLog = replayLog{c}
 	w.keys = foreignKeys{c: c, log: w.log, newBudget: w.newBudget, schemaChanged: func() { w.schema = true }}
+	w.keys.watched, w.log.onRow = map[string]*relations{}, w.keys.row
 	c.host.MayAccess = func(bytes int, write bool) bool { return w.guard == nil || w.guard.allows(bytes, write) }
 	c.host.Updated = w.log.digestUpdate
 	return w.begin()

@@ -30,7 +30,7 @@
 // # Foreign keys
 //
 // Foreign keys are enforced. On a connection with PRAGMA foreign_keys=OFF, and for DROP
-// TABLE, their actions do not run, and all rows are checked at the commit instead. So a
+// TABLE, their actions do not run, and the foreign keys are checked at the commit instead. So a
 // migration that rebuilds a table keeps the rows that refer to it. A rebuild that
 // commits each statement on its own needs the pragma.
 package sqldriver
