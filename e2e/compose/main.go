@@ -4,7 +4,7 @@
 //
 // It writes to all models and follows the stream, whatever happens to the
 // nodes, until it gets SIGTERM. Then it compares the events that it received
-// with the stream of each node. Nobody else may write meanwhile.
+// with the stream of each node. Other clients may write other keys, collections and tables meanwhile.
 package main
 
 import (

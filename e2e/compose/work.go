@@ -5,15 +5,19 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
 const (
-	visits = "visits" // the name of both collections and of the table
-	end    = "end"    // the key that is written last
+	visits     = "visits" // the name of both collections and of the table
+	end        = "end"    // the key that is written last
+	namePrefix = "visit-" // begins the key, the ids and the row of each write
 
 	eventsOfWrite = 4
 )
@@ -25,7 +29,7 @@ func prepare(ctx context.Context, c *client.Client) error {
 	return c.Vectors(visits).Create(ctx, 2, client.Cosine)
 }
 
-func name(writer, n int) string { return fmt.Sprintf("%d-%d", writer, n) }
+func name(writer, n int) string { return fmt.Sprintf("%s%d-%d", namePrefix, writer, n) }
 
 // value returns what the nth transaction of a writer puts under its key.
 func value(n int) any {
@@ -75,22 +79,51 @@ func follow(ctx context.Context, c *client.Client, offset uint64) ([]client.Even
 	}
 }
 
-// verify compares the events with the writes, and with the data of each node.
-func verify(ctx context.Context, c *client.Client, urls []string, events []client.Event, written []int) error {
-	times, total := map[string]int{}, 0
-	for _, event := range events {
-		times[event.Key]++
+// cause returns the name of the write that has caused an event. ok is false if another client has caused the event.
+func cause(event *client.Event) (name string, ok bool) {
+	switch {
+	case event.Type == client.SQLExecuted:
+		var row struct{ Name string }
+		if len(event.Rows) == 1 {
+			_ = json.Unmarshal([]byte(event.Rows[0].Key), &row) // Without a name, the event counts as unexpected.
+		}
+		return row.Name, slices.Contains(event.Tables, visits)
+	case event.Collection == visits:
+		return event.ID, true
+	}
+	return event.Key, strings.HasPrefix(event.Key, namePrefix)
+}
+
+// countEvents checks that each write has caused its events exactly once, and that this client has caused no other
+// events. written holds the number of writes of each writer. It returns the total number of writes.
+func countEvents(events []client.Event, written []int) (total int, err error) {
+	caused := map[string]int{}
+	for i := range events {
+		if name, ok := cause(&events[i]); ok {
+			caused[name]++
+		}
 	}
 	for writer, n := range written {
 		total += n
 		for i := range n {
-			if name := name(writer, i); times[name] != 1 {
-				return fmt.Errorf("%s was written once, and is in the stream %d times", name, times[name])
+			name := name(writer, i)
+			if caused[name] != eventsOfWrite {
+				return 0, fmt.Errorf("the write %s has %d events, want %d", name, caused[name], eventsOfWrite)
 			}
+			delete(caused, name)
 		}
 	}
-	if want := eventsOfWrite*total + 1; len(events) != want {
-		return fmt.Errorf("got %d events for %d writes, want %d", len(events), total, want)
+	if len(caused) > 0 {
+		return 0, fmt.Errorf("the stream has events of writes that were never made: %v", caused)
+	}
+	return total, nil
+}
+
+// verify compares the events with the writes, and with the data of each node.
+func verify(ctx context.Context, c *client.Client, urls []string, events []client.Event, written []int) error {
+	total, err := countEvents(events, written)
+	if err != nil {
+		return err
 	}
 	for _, url := range urls {
 		if err := compare(ctx, c.At(url), events, total); err != nil {
@@ -98,7 +131,7 @@ func verify(ctx context.Context, c *client.Client, urls []string, events []clien
 		}
 	}
 	fmt.Fprintf(os.Stdout, "%d writes, %d events: none lost, none doubled, the same on %d nodes\n",
-		total, len(events), len(urls))
+		total, eventsOfWrite*total, len(urls))
 	return nil
 }
 

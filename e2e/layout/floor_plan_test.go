@@ -301,6 +301,7 @@ var testImports = map[string][]string{
 		"fsm/record", "internal/fault", "internal/ports", "node", "node/integrity", "node/offline", "replication",
 		"replication/failpoint",
 	},
+	"e2e/compose": {"api/client/clienttest", "node"},
 	"e2e/console": {
 		"api/access", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "node/embedding/embeddingtest",
 	},
