@@ -145,11 +145,16 @@ func (v *Result) violated(format string, args ...any) {
 	}
 }
 
-// String implements fmt.Stringer.
+// String begins with "ok" only if the check has had a case, and has passed.
 func (v *Result) String() string {
-	text := fmt.Sprintf("ok    %s (%d)", v.Name, v.Checked)
-	if v.Violated > 0 {
+	var text string
+	switch {
+	case v.Violated > 0:
 		text = fmt.Sprintf("FAIL  %s (%d of %d)", v.Name, v.Violated, v.Checked)
+	case v.Checked == 0:
+		text = fmt.Sprintf("skip  %s (the run had no case)", v.Name)
+	default:
+		text = fmt.Sprintf("ok    %s (%d)", v.Name, v.Checked)
 	}
 	for _, example := range v.Examples {
 		text += "\n        " + example

@@ -211,3 +211,15 @@ func TestJoin(t *testing.T) {
 		t.Errorf("a write that the restore should have kept: %q", got)
 	}
 }
+
+func TestResultIsOKOnlyWithACase(t *testing.T) {
+	for want, v := range map[string]Result{
+		"ok    rule (2)":                   {Name: "rule", Checked: 2},
+		"FAIL  rule (1 of 2)":              {Name: "rule", Checked: 2, Violated: 1},
+		"skip  rule (the run had no case)": {Name: "rule"},
+	} {
+		if got := v.String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
