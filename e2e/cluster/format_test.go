@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -94,6 +95,29 @@ func TestOlderMember(t *testing.T) {
 	if len(v.Members) != 3 {
 		t.Errorf("members: %+v", v.Members)
 	}
+}
+
+// TestTitlesNeedTheirFormat checks that no collection is embedded with titles while a member would ignore them.
+func TestTitlesNeedTheirFormat(t *testing.T) {
+	t.Parallel()
+	var format atomic.Uint64
+	format.Store(record.FormatTitles - 1)
+	_, url := harness.ServeProvider(t, 4)
+	c := harness.Start(t, 3, harness.Options{
+		Hooks: harness.ClaimFormat(&format),
+		API:   func(cfg *api.Config) { cfg.EmbedURL = url },
+	})
+	embed := func() error {
+		setting := map[string]any{"model": "m", "fields": []string{"text"}, "title_field": "title"}
+		_, err := c.Members()[0].Do(c.Context(), http.MethodPut, "/v1/embed/notes", setting, nil)
+		return err
+	}
+	if err := embed(); err == nil || !strings.Contains(err.Error(), "update n3") {
+		t.Errorf("beside an older member: %v", err)
+	}
+	c.Members()[2].Stop()
+	upgrade(c, c.Members()[2], &format)
+	c.WaitFor("the setting after the upgrade", embed)
 }
 
 // TestReadinessEndsUpgrade checks that all nodes write the newest format once the last member is upgraded and ready,

@@ -28,14 +28,16 @@ const SnapshotEntries = 50
 // QuicklyStale makes nodes stale after one second instead of ten.
 func QuicklyStale(_ string, h *node.Hooks) { h.StaleAfter = time.Second }
 
-// StartWithFormat starts three nodes. At each of its starts, n3 claims the record format that format holds.
+// ClaimFormat returns the hooks with which n3 claims, at each of its starts, the record format that format holds.
+func ClaimFormat(format *atomic.Uint64) func(id string, h *node.Hooks) {
+	return func(id string, h *node.Hooks) {
+		if id == "n3" {
+			h.Format = format.Load()
+		}
+	}
+}
+
+// StartWithFormat starts three nodes with SQL and the hooks of ClaimFormat.
 func StartWithFormat(t *testing.T, format *atomic.Uint64) *Cluster {
-	return Start(t, 3, Options{
-		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
-		Hooks: func(id string, h *node.Hooks) {
-			if id == "n3" {
-				h.Format = format.Load()
-			}
-		},
-	})
+	return Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }, Hooks: ClaimFormat(format)})
 }

@@ -43,10 +43,22 @@ func continues(first, next string) bool {
 	return testenv.FollowsInSplitMix(binary.LittleEndian.Uint64(both), binary.LittleEndian.Uint64(both[8:]))
 }
 
+// predictableRelease is version 0.8.0, the last release whose random values can be predicted.
+const predictableRelease = "bac8371"
+
 // TestReleaseRandomness upgrades, kills and restores a cluster, while clients store random values and a transaction is
 // open. All nodes must keep the values that the clients have seen, and the upgrade must make them unpredictable.
 func TestReleaseRandomness(t *testing.T) {
-	before, now := release.BuildLast(t), release.Current(t)
+	t.Run("last release", func(t *testing.T) { upgradeWithRandomValues(t, release.BuildLast(t), false) })
+	t.Run("predictable release", func(t *testing.T) {
+		upgradeWithRandomValues(t, release.BuildCommit(t, predictableRelease), true)
+	})
+}
+
+// upgradeWithRandomValues upgrades a cluster from the version before. predictable says whether the values can be
+// predicted while a member has that version.
+func upgradeWithRandomValues(t *testing.T, before release.Tree, predictable bool) {
+	now := release.Current(t)
 	c := &mixedCluster{Processes: harness.NewProcesses(t, 3, "--sqlite-enabled")}
 	for _, p := range c.Nodes() {
 		p.SetProgram(before.Program())
@@ -66,7 +78,7 @@ func TestReleaseRandomness(t *testing.T) {
 	}{{first, now}, {first, before}, {first, now}, {second, now}} {
 		c.duringTransaction(t, last, step.p, func() { c.Replace(step.p, step.v.Program()) })
 		c.command(t, step.v, first, "cluster", "lead", first.ID)
-		w.expect(t, true)
+		w.expect(t, predictable)
 	}
 	c.duringTransaction(t, first, last, func() {
 		c.Replace(last, now.Program())
