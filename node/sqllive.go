@@ -181,9 +181,12 @@ func (r *laterRunner) attempt(ctx context.Context, cost time.Duration) (livequer
 
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(job.Limit(), r.timeout))
 	defer cancel()
+	if job.Limit() > 0 {
+		defer time.AfterFunc(job.Limit(), job.Overrun).Stop()
+	}
 	run, err = r.execute(limited, reader, offset)
 	if err != nil && job.Limit() > 0 && errors.Is(limited.Err(), context.DeadlineExceeded) {
-		job.Overrun()
+		job.Overrun() // The timer may not have fired yet.
 		return run, errOverrun
 	}
 	return run, err

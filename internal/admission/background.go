@@ -79,7 +79,7 @@ func NewBackground(cores int) *Background {
 	return b
 }
 
-// MaxJobs returns how many jobs a Background runs at most.
+// MaxJobs returns how many jobs hold a slot of a Background at most.
 func MaxJobs(cores int) int { return (slowTier + 1) * tierSlots(cores) }
 
 func tierSlots(cores int) int { return (cores + 3) / 4 }
@@ -95,6 +95,8 @@ type Job struct {
 	// The following fields are guarded by b.mu.
 	line    *line
 	element *list.Element // the place in line.jobs, or nil once the job has a slot
+	vacated bool          // true once the job has given up its slot
+	charged time.Duration // the running time that has been charged to the tier
 }
 
 type oneLineKey struct{}
@@ -160,15 +162,19 @@ func (t *tier) lineFor(kind Kind, cost time.Duration) int {
 	return magnitude
 }
 
-// Limit returns how long j may run, or zero if there is no limit. A job that needs longer must stop, call Overrun
-// and End, and enter again with at least that cost.
+// Limit returns how long j may run, or zero if there is no limit. At that time, its owner must call Overrun and stop the
+// job. The job can then enter again with at least that cost.
 func (j *Job) Limit() time.Duration { return j.tier.limit }
 
-// Overrun reports that j has reached its limit. One change, such as a dropped index, can make all jobs of a kind slow,
-// so the waiters of that kind move to a separate line.
+// Overrun reports that j has reached its limit, and frees its slot at once, however long j takes to stop. One change,
+// such as a dropped index, can make all jobs of a kind slow, so the waiters of that kind move to a separate line.
+// Overrun may be called concurrently with End, and does nothing after End.
 func (j *Job) Overrun() {
 	j.b.mu.Lock()
 	defer j.b.mu.Unlock()
+	if j.vacated {
+		return
+	}
 	for i := range suspectLine {
 		for e := j.tier.lines[i].jobs.Front(); e != nil; {
 			other := e.Value.(*Job)
@@ -179,23 +185,34 @@ func (j *Job) Overrun() {
 			}
 		}
 	}
+	j.vacate(j.tier.limit)
 }
 
-// End frees the slot of j, which has used the given running time.
+// End frees the slot of j, which has used the given running time in total.
 func (j *Job) End(used time.Duration) {
-	b, t := j.b, j.tier
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	j.b.mu.Lock()
+	defer j.b.mu.Unlock()
 	if j.element != nil {
 		j.leaveLine()
 		return
 	}
-	if saved := time.Now().Add(-used - t.burst); t.booked.Before(saved) {
+	j.vacate(used)
+}
+
+// vacate frees the slot of j if it still has one, and charges the part of its running time that is not charged yet.
+func (j *Job) vacate(used time.Duration) {
+	b, t := j.b, j.tier
+	due := max(used-j.charged, 0)
+	j.charged += due
+	if saved := time.Now().Add(-due - t.burst); t.booked.Before(saved) {
 		t.booked = saved
 	}
-	t.booked = t.booked.Add(time.Duration(float64(used) / b.share(t)))
-	j.line.served += used
-	t.running--
+	t.booked = t.booked.Add(time.Duration(float64(due) / b.share(t)))
+	j.line.served += due
+	if !j.vacated {
+		j.vacated = true
+		t.running--
+	}
 	b.serve(t)
 }
 

@@ -218,3 +218,24 @@ func TestPaceSpacesWorkEvenly(t *testing.T) {
 		}
 	})
 }
+
+func TestOverrunFreesTheSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBackground(2)
+		stuck, _ := b.Enter(t.Context(), 1, 0)
+		time.AfterFunc(stuck.Limit(), stuck.Overrun)
+		began := time.Now()
+		other, _ := b.Enter(t.Context(), 2, 0)
+		if wait := time.Since(began); wait > 2*stuck.Limit() {
+			t.Errorf("a job has waited for %v behind a job that does not stop", wait)
+		}
+		stuck.End(stuck.Limit())
+		stuck.Overrun()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := b.Enter(ctx, 3, 0); err == nil {
+			t.Error("the slot of the stuck job was freed twice")
+		}
+		other.End(0)
+	})
+}
