@@ -15,7 +15,7 @@ func (s *SQL) Columns(ctx context.Context, sql string, r Read) (names, types []s
 		return nil, nil, err
 	}
 	defer rows.Close()
-	if names, types, err = rows.reader.Columns(sql); err != nil {
+	if names, types, err = rows.reader.Columns(rows.turn, sql); err != nil {
 		return nil, nil, s.fault(ctx, err)
 	}
 	return names, types, nil

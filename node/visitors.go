@@ -33,5 +33,10 @@ func joinCrowd(ctx context.Context, m Meter) (leave func(ran time.Duration), err
 	if m != nil {
 		defer func(began time.Time) { m.Waited(time.Since(began)) }(time.Now())
 	}
-	return crowd(ctx)
+	leaveCrowd, err := crowd(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A query that has run for longer than visitorTime has spent the rest waiting, which other visitors do not pay for.
+	return func(ran time.Duration) { leaveCrowd(min(ran, visitorTime)) }, nil
 }

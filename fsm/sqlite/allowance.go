@@ -2,7 +2,6 @@ package sqlite
 
 import (
 	"context"
-	"runtime"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -29,22 +28,4 @@ var errTooLargeForAllowance = refuseAs(sqlite3.TOOBIG, "the query returns more t
 
 func errAllowance(allowance time.Duration) *fault.Error {
 	return refuseAs(sqlite3.INTERRUPT, "the statement takes too long: this request may use %v of processor time", allowance)
-}
-
-// useAllowance limits the query whose budget is left to the rest of the allowance. The caller must call done on the same
-// goroutine when the query has ended.
-func (r *Reader) useAllowance(left *budget, allowance time.Duration) (done func()) {
-	runtime.LockOSThread() // The budget releases its own lock before done is called.
-	began, host := threadTime(), &r.c.host
-	left.pin(time.Now(), allowance-r.spent)
-	// A thousand steps can take seconds if they call functions with long arguments.
-	host.Overdue = func() bool {
-		left.timedOut = left.timedOut || left.isLate()
-		return left.timedOut
-	}
-	return func() {
-		host.Overdue = nil
-		r.spent += threadTime() - began
-		runtime.UnlockOSThread()
-	}
 }

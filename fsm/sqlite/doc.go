@@ -36,6 +36,7 @@
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, linger.go    the type Queries, which reads concurrently with writes
+//	deadline.go, halt.go                         ending a statement on time, whatever it is doing
 //	allowance.go                                 the small limits of queries that anybody may send
 //	eviction.go                                  ending queries whose disk space the writes need
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
@@ -51,7 +52,8 @@
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile measures
 // the database and its disk, copies the file for snapshots, and handles its free list. Package lull tracks the users of
-// the WAL, and package watch the changed pages. Only package engine reaches into SQLite's private memory.
+// the WAL, and package watch the changed pages. Package watchdog measures processor time. Only package engine reaches into
+// SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //
@@ -133,6 +135,12 @@
 //     version, which is at a fixed offset, stays the same (engine/pagereads.go; TestRecordReads,
 //     TestBasisNoticesEveryChange, TestBasisNoticesAnotherFullTextSegment).
 //
+// The limits on time and memory depend on this property:
+//
+//  23. The engine keeps all of its state in one mapping that never moves, and enlarges that mapping through one
+//     interface. The driver holds no lock without defer, and calls no vDSO, while it accesses the mapping (engine/halt.go,
+//     engine/connection.go; TestHaltAtAnyMoment, TestQueriesWaitForMemory).
+//
 // # Updating SQLite
 //
 // A log has to be replayed by the engine that wrote it, so a newer SQLite ships beside this one, as
@@ -146,7 +154,7 @@
 //     the VFS.
 //  2. TestEngineNames lists added, removed and renamed functions. Add those that are not SQL functions to
 //     isFunction, and the others to engine/testdata/functions.txt. If the work of a function exceeds its bytes, add
-//     it to pairsPerStep as well.
+//     it to pairsPerStep and to TestSlowCalls as well.
 //  3. Run go test ./fsm/... . TestReviewed lists functions that nobody has reviewed. Check what each
 //     reads from the machine. Then add it to testdata/reviewed.txt, or remove it in Host.ReplaceFunctions. Repeat this
 //     with the next version of Go.

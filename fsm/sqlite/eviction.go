@@ -19,9 +19,9 @@ var errEvicted = fault.New(fault.Overloaded,
 	"the query was ended because writes need the disk space that it holds: "+
 		"read the rows in smaller parts or faster, or use a larger disk")
 
-// watchSpace locks r.busy, and evicts the query that has the given budget if that becomes necessary before stop is called.
+// watchSpace locks r.busy, and evicts the query that has the given deadline if that becomes necessary before stop is called.
 // A query that is in the engine is interrupted. A stream that waits for its client loses its SQLite connection.
-func (r *Reader) watchSpace(left *budget) (stop func()) {
+func (r *Reader) watchSpace(d *deadline) (stop func()) {
 	q := r.readers
 	mark := spaceMark{generation: r.generation, walPages: q.usage.WALPages(), demands: q.demands.Load()}
 	running, cancel := context.WithCancel(context.Background())
@@ -32,7 +32,7 @@ func (r *Reader) watchSpace(left *budget) (stop func()) {
 				return
 			}
 		}
-		left.evicted.Store(true)
+		d.evicted.Store(true)
 		r.busy.Lock()
 		defer r.busy.Unlock()
 		if running.Err() == nil {

@@ -50,9 +50,7 @@ func wantCommitted(t *testing.T, s *Store, rows int64) {
 	if f, err := s.CommitLane(&record.Change{Format: record.FormatVersioned}, 1); f != nil || err != nil {
 		t.Fatalf("commit: %v, %v", f, err)
 	}
-	if row, err := s.w.c.queryRow("SELECT count(*) FROM t"); err != nil || row[0] != rows {
-		t.Errorf("the table has %v rows, want %d; %v", row, rows, err)
-	}
+	wantRows(t, s, rows)
 }
 
 // TestCommitAwaitsRepetition checks that a commit waits while the transaction's steps run again on a new

@@ -2,8 +2,6 @@ package sqlite
 
 import (
 	"context"
-	"sync/atomic"
-	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -55,14 +53,7 @@ type budget struct {
 	quota *quota
 	host  *engine.Host
 
-	// The fields below are set only for queries, which can also time out.
-	deadline  time.Time
-	end       time.Time     // the end of the request's own timeout, or zero if it has none
-	pinned    bool          // see isLate
-	threadEnd time.Duration // the threadTime at which a pinned query has used up QueryTime
-	lifted    bool          // true if the request's own timeout replaces the default limits
-	evicted   *atomic.Bool  // set by Reader.watchSpace
-	timedOut  bool          // the query was canceled or its deadline has passed
+	deadline *deadline // set only for queries
 }
 
 func newBudget() *budget {
@@ -130,14 +121,11 @@ func (b *budget) Err() error {
 			return context.DeadlineExceeded
 		}
 	}
-	if b.deadline.IsZero() {
-		return b.Context.Err()
+	err := b.Context.Err()
+	if b.deadline != nil {
+		return b.deadline.poll(err != nil)
 	}
-	if b.evicted.Load() || b.Context.Err() != nil || b.isLate() {
-		b.timedOut = true
-		return context.DeadlineExceeded
-	}
-	return nil
+	return err
 }
 
 // spend deducts the steps of a finished statement.

@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 	"math"
-	"runtime"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/ncruces/go-sqlite3"
-	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -100,86 +96,4 @@ func WithQueryLimits(ctx context.Context, limits record.SQLLimits) context.Conte
 		return ctx
 	}
 	return context.WithValue(ctx, queryLimitsKey{}, limits)
-}
-
-// queryBudget returns the budget of a query.
-func queryBudget(ctx context.Context) *budget {
-	left, now := newBudget(), time.Now()
-	left.Context, left.evicted = ctx, new(atomic.Bool)
-	if limits, ok := ctx.Value(queryLimitsKey{}).(record.SQLLimits); ok {
-		left.end, left.lifted = now.Add(limits.Timeout()), limits.Lifted()
-	}
-	left.renew(now)
-	return left
-}
-
-// renew resets the step limit and the deadline of a query. It is called when the query starts, and before
-// each row of a stream.
-func (b *budget) renew(now time.Time) {
-	if b.lifted {
-		b.setSteps(endlessSteps)
-		b.deadline = b.end
-		return
-	}
-	b.setSteps(maxSteps)
-	b.unpin()
-	b.setDeadline(now.Add(unpinnedTime))
-}
-
-// setDeadline sets the deadline, but not beyond the request's own timeout.
-func (b *budget) setDeadline(deadline time.Time) {
-	b.deadline = deadline
-	if !b.end.IsZero() && b.end.Before(b.deadline) {
-		b.deadline = b.end
-	}
-}
-
-// isLate reports whether a query has run out of time. After unpinnedTime, only the processor time of the query counts
-// against QueryTime. To measure that time, isLate pins the goroutine to its thread until unpin is called.
-func (b *budget) isLate() bool {
-	if time.Until(b.deadline) >= 0 {
-		return false
-	}
-	now := time.Now()
-	switch {
-	case b.deadline.Equal(b.end):
-	case b.pinned:
-		b.setDeadline(now.Add(b.threadEnd - threadTime()))
-	default:
-		b.pin(now, QueryTime-unpinnedTime)
-	}
-	return now.After(b.deadline)
-}
-
-// pin pins the goroutine to its thread, and gives the query so much more processor time.
-func (b *budget) pin(now time.Time, processorTime time.Duration) {
-	runtime.LockOSThread()
-	b.pinned, b.threadEnd = true, threadTime()+processorTime
-	b.setDeadline(now.Add(processorTime))
-}
-
-// unpin releases the thread to which isLate has pinned the goroutine, if any.
-func (b *budget) unpin() {
-	if b.pinned {
-		runtime.UnlockOSThread()
-		b.pinned = false
-	}
-}
-
-// threadTime returns the processor time that the current thread has used.
-func threadTime() time.Duration {
-	var used unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used) // Linux and macOS always have this clock.
-	return time.Duration(used.Nano())
-}
-
-// errLate returns the refusal of a query that has timed out.
-func (b *budget) errLate() *fault.Error {
-	if b.deadline.Equal(b.end) {
-		return ErrTimeout
-	}
-	if allowance := allowanceOf(b.Context); allowance > 0 {
-		return errAllowance(allowance)
-	}
-	return withAdvice(refuseAs(sqlite3.INTERRUPT, "the statement takes too long"))
 }

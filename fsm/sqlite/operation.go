@@ -73,16 +73,20 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		quotaBefore = *op.quota
 	}
 	op.temporary = w.temporary
-	results, err := w.runAtomically(op, left)
+	results, err := w.runWatched(op, left)
 	// A panic or an exceeded quota ends the leader's trial run, and all of its changes are discarded.
 	// Return at once, without restoring the changes of the earlier records.
 	if op.quota.rehearses() {
-		if isEnginePanic(err) {
+		if isEnginePanic(err) || errors.Is(err, errHalted) {
 			return execResult{}, nil, err
 		}
 		if op.quota.exceeded() {
 			return execResult{}, nil, errSlow
 		}
+	}
+	if errors.Is(err, errHalted) {
+		f, err := w.refuseHalted()
+		return execResult{}, f, err
 	}
 	if isEnginePanic(err) && !fresh {
 		// The retry may happen on some nodes only, so the failed attempt must not count against any limit.

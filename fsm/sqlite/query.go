@@ -3,17 +3,12 @@ package sqlite
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
-
-// QueryTime is the processor time that a query may use. The limit on VM steps is not enough, because a single step can
-// take long if its values are large. The first unpinnedTime counts in full, so that short queries need no measurement.
-const QueryTime, unpinnedTime = 10 * time.Second, time.Second
 
 // Query is a read-only statement whose rows are collected in memory.
 type Query struct {
@@ -36,29 +31,24 @@ func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error
 // refusal is a *fault.Error; other errors are local failures.
 func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
 	if q.ColumnsOnly {
-		res.Columns, res.Types, err = r.Columns(string(q.SQL))
+		res.Columns, res.Types, err = r.Columns(ctx, string(q.SQL))
 		return res, err
 	}
 	if err := r.loadSchema(); err != nil {
 		return res, err
 	}
-	left, tooLarge := queryBudget(ctx), errResultTooLarge
+	left, tooLarge := r.queryBudget(ctx), errResultTooLarge
 	if q.Large {
 		left.result.limit = largeResult()
 		tooLarge = errTransactionResultTooLarge
 	}
-	if allowance := allowanceOf(ctx); allowance > 0 {
+	if allowanceOf(ctx) > 0 {
 		tooLarge = errTooLargeForAllowance
-		defer r.useAllowance(left, allowance)()
 	}
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
-		// A function call is skipped at the limits, so the rows may be wrong.
-		switch res, err = r.c.results(s, left); {
-		case err != nil:
-		case left.timedOut:
-			err = sqlite3.INTERRUPT
-		case r.c.host.Meter.Steps > left.steps:
-			err = errSteps
+		res, err = r.c.results(s, left)
+		if err == nil && r.c.host.Meter.Steps > left.steps {
+			err = errSteps // A function call was skipped at the step limit, so the rows may be wrong.
 		}
 		_, res.Types = s.columns()
 		return err

@@ -88,7 +88,7 @@ type Reader struct {
 	version watch.Version
 	// schemaDue is true from Begin until loadSchema has succeeded.
 	schemaDue bool
-	// spent is the processor time of the queries that have had an allowance.
+	// spent is the processor time of the queries so far, which counts against an allowance.
 	spent time.Duration
 
 	// busy is held while a statement runs, except while a stream passes a row to its Sink.
@@ -333,12 +333,19 @@ func (q *Queries) openReader(memory int64) (*conn, error) {
 
 // Columns compiles sql, and returns the names and declared types of its result columns. It returns the same
 // errors as Query.
-func (r *Reader) Columns(sql string) (names, types []string, err error) {
+func (r *Reader) Columns(ctx context.Context, sql string) (names, types []string, err error) {
 	if err := r.loadSchema(); err != nil {
 		return nil, nil, err
 	}
-	defer func() { err = r.explain(newBudget(), err) }()
-	defer guardEngine(&err)()
+	left := r.queryBudget(ctx)
+	err = r.supervise(left.deadline, func() (err error) {
+		names, types, err = r.columns(sql)
+		return err
+	})
+	return names, types, r.explain(left, err)
+}
+
+func (r *Reader) columns(sql string) (names, types []string, err error) {
 	c := r.c
 	// The writing connection compiles the statement as it does for EXPLAIN, which leaves no trace in the transaction.
 	c.authorizer.validating = !r.borrowed && syntax.FirstWord(sql) != "PRAGMA"

@@ -19,6 +19,8 @@ func (w *writer) statement(op *operation, index int, x *record.SQLStatement, lef
 	}
 	if isExempt(op.limits, x.SQL) {
 		defer w.exempt(left)()
+	} else if w.detached && op.rules.scheduled && !op.approved {
+		defer w.timeCalls()()
 	}
 	res := record.SQLResult{LastInsertID: w.c.db.LastInsertRowID()}
 	var err error

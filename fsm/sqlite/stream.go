@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
-
-	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
@@ -49,7 +46,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 			return err
 		}
 	}
-	left := queryBudget(ctx)
+	left := r.queryBudget(ctx)
 	err := r.run(left, x, func(s *statement) error { return r.stream(left, s, out) })
 	return r.explain(left, err)
 }
@@ -79,10 +76,9 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) (err error) {
 	defer c.unlessAbandoned(c.host.StopMeter)
 	row := make([]record.SQLValue, len(columns))
 	var content []byte
-	began := time.Now()
 	startPages := r.readers.usage.WALPages()
 	for {
-		left.renew(began.Add(time.Since(began))) // Unlike time.Now, this reads only the monotonic clock.
+		left.renew()
 		c.host.Meter.Start(left.steps)
 		if !s.Step() {
 			return s.Err()
@@ -97,20 +93,22 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) (err error) {
 			return errWALPinned
 		}
 		r.scratchBytes.Store(c.scratch.used)
-		if err := r.pass(row, out); err != nil || left.evicted.Load() {
+		if err := r.pass(left.deadline, row, out); err != nil || left.deadline.evicted.Load() {
 			return cmp.Or[error](err, errEvicted)
 		}
 	}
 }
 
 // pass passes a row to out, which may block. The query can be evicted meanwhile, and then has no connection.
-func (r *Reader) pass(row []record.SQLValue, out Sink) error {
+func (r *Reader) pass(d *deadline, row []record.SQLValue, out Sink) error {
 	r.busy.Unlock()
 	defer r.busy.Lock()
-	if out.Row(row) {
-		return out.Flush()
+	if !out.Row(row) {
+		return nil
 	}
-	return nil
+	d.watchdog.Pause()
+	defer d.watchdog.Resume()
+	return out.Flush()
 }
 
 // ErrWrites refuses a query that writes.
@@ -120,13 +118,15 @@ var ErrWrites = &fault.Error{
 	SQLiteCode: ErrReadOnly.SQLiteCode,
 }
 
-// run compiles a read-only statement and calls fn to run it.
-func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
+// run compiles a read-only statement and calls fn to run it, within the limits of the given budget.
+func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) error {
 	if !r.borrowed {
-		defer r.watchSpace(left)()
+		defer r.watchSpace(left.deadline)()
 	}
-	defer guardEngine(&err)()
-	defer left.unpin()
+	return r.supervise(left.deadline, func() error { return r.runStatement(left, x, fn) })
+}
+
+func (r *Reader) runStatement(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
 	if err := r.sizeCache(); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 	if err := s.bindAll(x.Params); err != nil {
 		return err
 	}
-	c.scratch.unlimited = left.lifted && c.scratch.path != ""
+	c.scratch.unlimited = left.deadline.lifted && c.scratch.path != ""
 	defer func() { c.scratch.unlimited = false }()
 	c.host.SeedFromSystem()
 	// Keep the authorizer active, because table-valued pragma functions are compiled only when they run.
@@ -162,13 +162,8 @@ func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) e
 // explain converts the error of a query to a *fault.Error for the client, if the cause is the statement
 // itself or a full disk. Other errors are failures of this machine, and are not converted.
 func (r *Reader) explain(left *budget, err error) error {
-	switch interrupted := errors.Is(err, sqlite3.INTERRUPT) && left.timedOut; {
-	case err == nil || r.c == nil:
+	if err == nil || r.c == nil || left.deadline.interrupted {
 		return err
-	case interrupted && left.evicted.Load():
-		return errEvicted
-	case interrupted:
-		return left.errLate()
 	}
 	switch f, lost := r.c.classify(err); {
 	case lost != nil:
@@ -206,6 +201,6 @@ func (q *Queries) Types(ctx context.Context, sql []byte) []string {
 		return nil
 	}
 	defer r.Close()
-	_, types, _ := r.Columns(string(sql))
+	_, types, _ := r.Columns(ctx, string(sql))
 	return types
 }

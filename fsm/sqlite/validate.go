@@ -91,8 +91,16 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 	}
 	c := v.r.c
 	c.authorizer.script, c.authorizer.open = v.script, v.allowed.Temporary
-	params, err := c.validate(string(x.SQL), v.allowed.Reads)
+	var params int
+	d := &deadline{ctx: ctx, processorTime: noTimeLimit}
+	err := v.r.supervise(d, func() (err error) {
+		params, err = c.validate(string(x.SQL), v.allowed.Reads)
+		return err
+	})
 	c.authorizer.script, c.authorizer.open = false, false
+	if d.interrupted {
+		return ctx.Err()
+	}
 	if err != nil {
 		f, lost := c.classify(err)
 		if lost != nil {
@@ -118,7 +126,6 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 // validate compiles a statement as the writer would and returns its number of
 // parameters.
 func (c *conn) validate(sql string, reads bool) (params int, err error) {
-	defer guardEngine(&err)()
 	word := syntax.FirstWord(sql)
 	switch word {
 	case "SELECT", "VALUES", "EXPLAIN":

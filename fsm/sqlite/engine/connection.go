@@ -71,4 +71,7 @@ func (h *Host) withoutMemoryLimit() (resume func()) {
 
 // Free closes the files of the connection and frees its memory without calling the engine, which may have failed.
 // Neither h nor the connection may run anything afterwards.
-func (h *Host) Free() error { return h.env.Close() }
+func (h *Host) Free() error {
+	h.mapping.set(nil)
+	return h.env.Close()
+}

@@ -12,6 +12,7 @@
 //	pager.go, filehooks.go              access to pages; observing reads, writes and their errors
 //	pagereads.go                        which pages a live query has read
 //	work.go, meter.go, hiddenwork.go    counting the work that SQLite's steps omit
+//	halt.go                             stopping a statement that does not notice an interrupt
 //	modules.go, recursion.go            virtual tables that behave alike on old and new connections
 //	portable.go                         scores and polygons that are equal on all processors
 //

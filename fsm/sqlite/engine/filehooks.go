@@ -90,6 +90,9 @@ func (h *Host) saveError(rc int32) int32 {
 	case 0, sqlite3.IOERR_SHORT_READ, sqlite3.BUSY.ExtendedCode(): // SQLite handles these codes itself.
 	case sqlite3.NOLFS.ExtendedCode(): // This code reports a limit, not an I/O error; see scratch.reserve.
 	default:
+		if h.IsHalted() {
+			break // The system call has failed on the engine's memory, and the file is intact.
+		}
 		h.IOErr = cmp.Or(h.IOErr, h.env.SysError, error(code))
 	}
 	return rc

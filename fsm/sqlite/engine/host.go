@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -44,10 +45,13 @@ type Host struct {
 	BeforeWrite func(bytes int)
 	// MayAccess, unless it is nil, is called before every read and write. Returning false interrupts the statement.
 	MayAccess func(bytes int, write bool) bool
-	// Overdue, unless it is nil, is called whenever Meter has counted another pollSteps. Returning true interrupts the
-	// statement.
-	Overdue func() bool
+	// Yield, unless it is nil, replaces runtime.Gosched, which a running statement calls regularly.
+	Yield func()
+	// TracksCalls enables InCall. It may change only while the engine is idle.
+	TracksCalls bool
 
+	mapping       mapping
+	calls         atomic.Int32 // see InCall
 	generator     generator
 	limits        Limits
 	env           *sqlite3.ExtEnv
@@ -85,6 +89,7 @@ func (h *Host) Install(db *sqlite3.Conn, limits Limits) error {
 	if err := h.attach(db); err != nil {
 		return err
 	}
+	h.mapping.set(h.env.Buf[:cap(h.env.Buf)])
 	vfs := h.pointer(h.db, fcntlVFSPointer)
 	h.hookTime(vfs)
 	if !h.hookFiles(vfs) || !h.hookRandomness(vfs) {

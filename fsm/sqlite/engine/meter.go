@@ -5,7 +5,7 @@ package engine
 func (h *Host) WrapFunctions() {
 	wrappers := []func(name string, entry any) any{
 		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics, h.checkingRecursion,
-		h.portableScores, h.portablePolygons, h.recordingReads,
+		h.portableScores, h.portablePolygons, h.recordingReads, h.trackingSearches, h.yielding,
 	}
 	h.StopMeter()
 	table := *h.env.X__indirect_function_table()
@@ -97,16 +97,17 @@ func (h *Host) meteredFunction(name string, call func(int32, int32, int32)) any 
 			// Skipping the call yields NULL, which is harmless because the statement has been interrupted.
 			return
 		}
+		h.countCall(1)
 		call(ctx, n, args)
+		h.countCall(-1)
 		h.Spend(h.resultOf(ctx) / WrittenPerStep)
 	}
 }
 
 // Spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
 func (h *Host) Spend(steps int) bool {
-	polls := h.Overdue != nil && h.Meter.Steps/pollSteps != (h.Meter.Steps+steps)/pollSteps
 	h.Meter.Steps += steps
-	if h.Meter.Steps+h.Meter.HiddenSteps <= h.Meter.limit && (!polls || !h.Overdue()) {
+	if h.Meter.Steps+h.Meter.HiddenSteps <= h.Meter.limit {
 		return true
 	}
 	h.env.Xsqlite3_interrupt(h.db)

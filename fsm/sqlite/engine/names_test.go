@@ -49,7 +49,7 @@ func engineFunctions(t *testing.T) map[string]string {
 func TestEngineNames(t *testing.T) {
 	t.Parallel()
 	types := engineFunctions(t)
-	for _, file := range []string{"meter.go", "work.go", "hiddenwork.go", "modules.go", "recursion.go", "portable.go", "pagereads.go"} {
+	for _, file := range []string{"meter.go", "work.go", "hiddenwork.go", "modules.go", "recursion.go", "portable.go", "pagereads.go", "halt.go"} {
 		source, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		if err != nil {
 			t.Fatal(err)

@@ -47,7 +47,9 @@ func (h *Host) fillKey(key []byte, caller string) {
 		binary.LittleEndian.PutUint32(key, h.get32(frame+localColumns))
 		binary.LittleEndian.PutUint32(key[4:], h.get32(frame+localSuffix))
 	default:
-		rand.Read(key)
+		drawn := make([]byte, len(key)) // The vDSO must not write to the engine's memory; see Halt.
+		rand.Read(drawn)
+		copy(key, drawn)
 	}
 }
 

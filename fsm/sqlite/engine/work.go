@@ -23,8 +23,6 @@ const (
 	// argument times the length of the second. This many bytes of the second argument are left out of that
 	// calculation. See pairsPerStep.
 	shortPair = 16
-	// pollSteps is the work of functions between two calls of Host.Overdue.
-	pollSteps = 1 << 14
 )
 
 // pairsPerStep returns how many pairs of bytes the named SQL function processes in the time of a step, if
