@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/resources"
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 const (
@@ -42,15 +43,18 @@ func limitMemory(root string) (total func() uint64, follow func(ctx context.Cont
 	return total, func(ctx context.Context) {
 		tick := time.NewTicker(limitsPeriod)
 		defer tick.Stop()
-		for {
+		for collected := host.NextCollection(); ; {
 			select {
 			case <-ctx.Done():
 				return
+			case <-collected:
+				// Queries can take their memory in much less than limitsPeriod, while their garbage fills the heap.
+				collected = host.NextCollection()
 			case <-tick.C:
-			}
-			// A limit that cannot be read at the moment has not been lifted.
-			if bytes, complete := resources.Memory(root); complete || bytes < machine.Load() {
-				machine.Store(bytes)
+				// A limit that cannot be read at the moment has not been lifted.
+				if bytes, complete := resources.Memory(root); complete || bytes < machine.Load() {
+					machine.Store(bytes)
+				}
 			}
 			if want := limit(); want < set-limitStep || want > set+limitStep {
 				debug.SetMemoryLimit(want)
