@@ -96,3 +96,14 @@ func TestWatchdogReportsHang(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchOfAVisitorEndsOnTime(t *testing.T) {
+	steps := grammar.Steps(`key POST /v1/sql/exec @Content-Type:application/sql CREATE VIRTUAL TABLE f USING fts5(x); ` +
+		`INSERT INTO f VALUES('«131 the pump»'); CREATE TABLE kissvdb_statements(set_name, name, sql, PRIMARY KEY(set_name, name)); ` +
+		`INSERT INTO kissvdb_statements VALUES('app', 'search', 'SELECT snippet(f, 0, 1, 2, 3, 10) FROM f(:q)')
+visitor POST /v1/sql/query {"sql":"CALL search","params":{"q":"the"}}
+visitor POST /v1/sql/query {"sql":"CALL search","params":{"q":"«200 the»"}}`)
+	if done, err := run(t.TempDir(), steps, io.Discard); err != nil || done.Accepted != 2 {
+		t.Errorf("got %s, %v; want the last search to be refused in time", done, err)
+	}
+}

@@ -165,10 +165,10 @@ func (r *runner) request(req *grammar.Request) error {
 	if err != nil {
 		return err
 	}
-	checkPeak := watchPeak(req)
+	checkPeak, checkTime := watchPeak(req), r.watchQueryTime(req)
 	res, err := r.send(req)
 	if err == nil {
-		err = checkPeak()
+		err = cmp.Or(checkPeak(), checkTime())
 	}
 	if err != nil || res == nil {
 		return err
