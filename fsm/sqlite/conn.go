@@ -28,7 +28,12 @@ type conn struct {
 
 	authorizer authorizer
 	catalog    catalog
-	cacheBytes int64                    // the size of the page cache, if resizeCache has set it
+	cacheBytes int64 // the size of the page cache, if resizeCache has set it
+	// openedMemory is the memory that the engine had after it had first loaded the schema.
+	openedMemory int64
+	// mayCollect, unless it is nil, is called before memory is allocated for rows. Returning false interrupts the statement.
+	mayCollect func(bytes int) bool
+
 	own        map[string]*sqlite3.Stmt // internal statements, by text
 	statements statementCache
 	changes    int64 // total changes of the connection when the current record began
@@ -58,6 +63,7 @@ func open(loc dbfile.Location, memory int64) (*conn, error) {
 	case err != nil:
 		return nil, errors.Join(err, c.close())
 	}
+	c.openedMemory = c.host.Memory()
 	return c, nil
 }
 

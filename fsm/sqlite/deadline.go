@@ -105,8 +105,8 @@ func (d *deadline) refusal() *fault.Error {
 
 var errTooLong = withAdvice(refuseAs(sqlite3.INTERRUPT, "the statement takes too long"))
 
-// supervise calls fn, which uses the connection of r, and ends it at the deadline. It recovers from panics of the engine.
-// If the engine had to be halted, r has lost its connection.
+// supervise calls fn, which uses the connection of r, counts its memory, and ends it at the deadline. It recovers
+// from panics of the engine. If the engine had to be halted, r has lost its connection.
 func (r *Reader) supervise(d *deadline, fn func() error) error {
 	grace := queryGrace
 	if r.borrowed || r.internal {
@@ -115,7 +115,9 @@ func (r *Reader) supervise(d *deadline, fn func() error) error {
 	c := r.c
 	d.seenRows = d.rows.Load()
 	d.watchdog = c.watch(grace, d.isDue)
+	stopCounting := r.countMemory(d)
 	err := recovering(fn)
+	stopCounting()
 	r.spent += c.unwatch(d.watchdog)
 	halted, allowance := c.host.IsHalted(), allowanceOf(d.ctx)
 	d.interrupted = d.interrupted || halted || allowance > 0 && r.spent > allowance

@@ -41,7 +41,7 @@
 //	eviction.go                                  ending queries whose disk space the writes need
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
 //	basis.go                                     what a live query depends on
-//	readercache.go                               the memory of read connections
+//	readercache.go, querymemory.go               the memory of read connections, and of running queries
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	dirtypages.go                                what the next snapshot has to copy
 //	volume.go                                    writing to a small disk that holds only the database

@@ -94,7 +94,13 @@ func (p *Pin) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 		if r.c == nil || r.c.host.IOErr != nil || r.loadSchema() != nil {
 			return record.SQLResult{}, ErrOutdated
 		}
-		return r.queryAt(ctx, q)
+		res, err := r.queryAt(ctx, q)
+		// The connection keeps the memory of its largest query, for which no query may wait until the transaction ends.
+		r.countConnection()
+		if !p.readers.memory.park(&r.share) {
+			r.revoke()
+		}
+		return res, err
 	case <-ctx.Done():
 		return record.SQLResult{}, ctx.Err()
 	}

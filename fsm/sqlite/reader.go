@@ -32,6 +32,7 @@ type Queries struct {
 	usage    *dbfile.Usage
 	running  chan struct{} // semaphore of running queries
 
+	memory    queryMemory
 	lulls     lull.Tracker
 	validated validated
 	replaying atomic.Bool // see Replaying
@@ -66,6 +67,7 @@ func newQueries(loc dbfile.Location, usage *dbfile.Usage, limit int) *Queries {
 		lingering:  make(chan *Reader),
 		pins:       map[*Pin]struct{}{},
 		cacheLimit: maxCacheLimit,
+		memory:     queryMemory{limit: maxCacheLimit},
 	}
 }
 
@@ -78,6 +80,7 @@ type Reader struct {
 	generation int
 	internal   bool  // true if the reader does not count as a running query
 	lent       int64 // the size of this reader's page cache, included in Queries.lent
+	share      memoryShare
 	// borrowed is true if c is the writing connection, which a query uses to see the uncommitted changes of
 	// its transaction.
 	borrowed bool
@@ -234,8 +237,10 @@ func (r *Reader) release() {
 		return
 	}
 	q := r.readers
+	defer q.memory.set(&r.share, 0)
+	isNeeded := r.share.held > 0 && q.memory.isFull() // Only closing a connection returns its memory.
 	q.mu.Lock()
-	keep := !q.closed && q.generation == r.generation &&
+	keep := !isNeeded && !q.closed && q.generation == r.generation &&
 		len(q.idle) < min(maxIdleReaders, cap(q.running)) && r.c.host.Memory() <= maxIdleMemory
 	if keep {
 		q.idle = append(q.idle, r.c)
@@ -253,6 +258,7 @@ func (r *Reader) drop() {
 	r.c, r.hold, r.schemaDue = nil, nil, false
 	if !r.borrowed {
 		_ = c.abandon() // Nothing is lost, because the connection only reads.
+		r.readers.memory.set(&r.share, 0)
 	}
 }
 

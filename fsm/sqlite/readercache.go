@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// The limit of SetCacheLimit applies twice: to the page caches of running queries, and separately to the
-// idle connections. This memory is outside the Go heap, and is freed by closing a connection.
+// The limit of SetCacheLimit applies separately to the page caches of running queries, to the queries that need more than
+// their page cache (see queryMemory), and to the idle connections. This memory is outside the Go heap, and is freed by closing a connection.
 const (
 	maxCacheLimit = 256 << 20
 	// minPageCache is SQLite's default. It also limits what a sorter keeps in memory.
@@ -19,11 +19,12 @@ const (
 	maxIdleMemory = maxPageCache + 16<<20
 )
 
-// SetCacheLimit limits the memory of cached pages and statements.
+// SetCacheLimit limits the memory of queries, and of cached pages and statements.
 func (q *Queries) SetCacheLimit(bytes int64) {
 	q.mu.Lock()
 	q.cacheLimit = min(bytes, maxCacheLimit)
 	q.mu.Unlock()
+	q.memory.setLimit(bytes)
 	q.trim()
 }
 

@@ -79,6 +79,9 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	return res, s.Err()
 }
 
+// valueBytes is the size of a record.SQLValue.
+const valueBytes = 48
+
 // readRow copies the current row of s into row. The texts and blobs refer to the returned buffer, which is the given one if
 // that is large enough.
 func (c *conn) readRow(s *statement, row []record.SQLValue, content []byte) ([]byte, error) {
@@ -97,6 +100,13 @@ func (c *conn) readRow(s *statement, row []record.SQLValue, content []byte) ([]b
 		size += len(row[i].Bytes)
 	}
 	if content == nil || cap(content) < size {
+		grown := size - cap(content)
+		if content == nil {
+			grown += len(row) * valueBytes
+		}
+		if c.mayCollect != nil && !c.mayCollect(grown) {
+			return nil, sqlite3.INTERRUPT
+		}
 		content = make([]byte, size)
 	}
 	free := content[:size]

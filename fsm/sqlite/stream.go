@@ -106,6 +106,7 @@ func (r *Reader) pass(d *deadline, row []record.SQLValue, out Sink) error {
 	if !out.Row(row) {
 		return nil
 	}
+	r.readers.memory.park(&r.share) // If the stream does not fit, Linger can end it.
 	d.watchdog.Pause()
 	defer d.watchdog.Resume()
 	return out.Flush()

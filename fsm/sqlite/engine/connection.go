@@ -1,5 +1,11 @@
 package engine
 
+import (
+	"reflect"
+
+	wasm "github.com/ncruces/go-sqlite3-wasm/v6"
+)
+
 // SetChanges sets the result of changes(), for which SQLite has no API.
 func (h *Host) SetChanges(n int64) { h.put64(h.db+lastChanges, uint64(n)) }
 
@@ -49,10 +55,9 @@ func (h *Host) Memory() int64 { return int64(len(h.env.Buf)) - StackSpace }
 // LimitMemory makes allocations fail that would raise Memory above the given size, until UnlimitMemory is called. Unlike
 // the limit of SetHeapLimit, it includes the gaps between the allocations.
 func (h *Host) LimitMemory(bytes int64) {
-	const pageBytes = 64 << 10 // the unit in which the engine's memory grows
 	h.UnlimitMemory()
 	h.maxPages = h.env.Max
-	h.env.Max = min(h.maxPages, (bytes+StackSpace)/pageBytes)
+	h.env.Max = min(h.maxPages, (bytes+StackSpace)/growthUnit)
 }
 
 // UnlimitMemory removes the limit of LimitMemory, if there is one.
@@ -62,11 +67,39 @@ func (h *Host) UnlimitMemory() {
 	}
 }
 
-// withoutMemoryLimit suspends the limit of LimitMemory until resume is called.
+// withoutMemoryLimit suspends h.MayGrow and the limit of LimitMemory until resume is called.
 func (h *Host) withoutMemoryLimit() (resume func()) {
-	limit := h.env.Max
-	h.env.Max = max(limit, h.maxPages)
-	return func() { h.env.Max = limit }
+	limit, mayGrow := h.env.Max, h.MayGrow
+	h.env.Max, h.MayGrow = max(limit, h.maxPages), nil
+	return func() { h.env.Max, h.MayGrow = limit, mayGrow }
+}
+
+// growthUnit is the number of bytes in whose multiples the engine's memory grows.
+const growthUnit = 64 << 10
+
+// hookGrowth makes the engine call h.MayGrow. It uses reflection, because the engine does not export the interface through
+// which it enlarges its memory. It returns false if that interface is not found.
+func (h *Host) hookGrowth() bool {
+	field := reflect.ValueOf(h.env.Module).Elem().FieldByName("memImp")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[wasm.Memory]() {
+		return false
+	}
+	memory := (*wasm.Memory)(field.Addr().UnsafePointer())
+	*memory = hookedMemory{Memory: *memory, h: h}
+	return true
+}
+
+type hookedMemory struct {
+	wasm.Memory
+	h *Host
+}
+
+// Grow implements wasm.Memory.
+func (m hookedMemory) Grow(units, maxUnits int64) (oldUnits int64) {
+	if m.h.MayGrow != nil && !m.h.MayGrow(units*growthUnit) {
+		return -1
+	}
+	return m.Memory.Grow(units, maxUnits)
 }
 
 // Free closes the files of the connection and frees its memory without calling the engine, which may have failed.

@@ -45,6 +45,9 @@ type Host struct {
 	BeforeWrite func(bytes int)
 	// MayAccess, unless it is nil, is called before every read and write. Returning false interrupts the statement.
 	MayAccess func(bytes int, write bool) bool
+	// MayGrow, unless it is nil, is called before the engine's memory grows by the given size. It may block. Returning
+	// false makes the allocation fail.
+	MayGrow func(bytes int64) bool
 	// Yield, unless it is nil, replaces runtime.Gosched, which a running statement calls regularly.
 	Yield func()
 	// TracksCalls enables InCall. It may change only while the engine is idle.
@@ -83,7 +86,7 @@ const julianMS = 210866760000000
 var errEngine = errors.New("sqlite: cannot make this build of the engine deterministic")
 
 // Install attaches h to db. It replaces the clock, the time zone and the source of random numbers, and hooks the file
-// methods.
+// methods and the growth of the memory.
 func (h *Host) Install(db *sqlite3.Conn, limits Limits) error {
 	h.limits = limits
 	if err := h.attach(db); err != nil {
@@ -92,7 +95,7 @@ func (h *Host) Install(db *sqlite3.Conn, limits Limits) error {
 	h.mapping.set(h.env.Buf[:cap(h.env.Buf)])
 	vfs := h.pointer(h.db, fcntlVFSPointer)
 	h.hookTime(vfs)
-	if !h.hookFiles(vfs) || !h.hookRandomness(vfs) {
+	if !h.hookGrowth() || !h.hookFiles(vfs) || !h.hookRandomness(vfs) {
 		return errEngine
 	}
 	return nil
@@ -182,9 +185,7 @@ func (h *Host) ReplaceFunctions(db *sqlite3.Conn, totalChanges func() int64) err
 				ctx.ResultError(sqlite3.TOOBIG)
 				return
 			}
-			b := make([]byte, n)
-			h.fill(b)
-			ctx.ResultBlob(b)
+			h.resultBlob(ctx, n, h.fill)
 		}),
 		db.CreateFunction("total_changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultInt64(totalChanges())

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"encoding/binary"
+	"reflect"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -108,4 +109,13 @@ func (h *Host) accumulatedLength(ctx int32) int {
 		}
 	}
 	return 0
+}
+
+// resultBlob is like ctx.ResultBlob for a blob of n bytes, which fill writes in place. A copy in Go's heap would escape
+// the limits on the engine's memory. It uses reflection, because the driver does not export the address of ctx.
+func (h *Host) resultBlob(ctx sqlite3.Context, n int64, fill func([]byte)) {
+	blob := h.env.New(n)
+	fill(h.env.Bytes(blob, n))
+	address := reflect.ValueOf(ctx).FieldByName("handle").Uint()
+	h.env.Xsqlite3_result_blob_go(int32(address), int32(blob), n)
 }

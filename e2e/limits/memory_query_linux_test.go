@@ -1,0 +1,46 @@
+package limits
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/harness"
+)
+
+// TestQueryMemory sends 40 queries at once that need 40 MB each, after the node has learned that their text is cheap.
+func TestQueryMemory(t *testing.T) {
+	if !*fillMemory {
+		t.Skip("needs -fill-memory")
+	}
+	const limit = 460
+	c := harness.NewProcesses(t, 1)
+	p := c.Nodes()[0]
+	p.AddEnv(fmt.Sprint("GOMEMLIMIT=", limit, "MiB"), "SQLITE_ENABLED=1", "REQUEST_TIMEOUT_SECS=300")
+	c.Start()
+	values := make([]string, 20)
+	for i := range values {
+		values[i] = fmt.Sprintf("randomblob(?1 - %d)", i)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	query := func(bytes int) {
+		body := map[string]any{"sql": "SELECT max(" + strings.Join(values, ", ") + ") IS NULL", "params": []int{bytes}}
+		if _, err := p.Do(ctx, http.MethodPost, "/v1/sql/query", body, nil); err != nil {
+			t.Error(err)
+		}
+	}
+	for range 200 {
+		query(9)
+	}
+	var queries sync.WaitGroup
+	for range 40 {
+		queries.Go(func() { query(2_000_000) })
+	}
+	queries.Wait()
+	checkPeak(p, limit)
+}

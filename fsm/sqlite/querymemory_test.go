@@ -1,0 +1,188 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// largeValues returns a list of n different expressions whose values have 2 MB each.
+func largeValues(n int) string {
+	values := make([]string, n)
+	for i := range values {
+		values[i] = fmt.Sprintf("randomblob(%d)", 2_000_000-i)
+	}
+	return strings.Join(values, ", ")
+}
+
+// hungryQuery needs 40 MB in the engine.
+func hungryQuery() *Query { return queryOf("SELECT max(" + largeValues(20) + ") IS NULL") }
+
+// holdMemory runs hungryQuery, and returns its Reader, which keeps the memory.
+func (w *twin) holdMemory() *Reader {
+	r := w.begunReader()
+	_, err := r.Query(w.t.Context(), hungryQuery())
+	w.must(err)
+	return r
+}
+
+// start runs a query on another goroutine, and returns when that query has ended or waits.
+func (w *twin) start(ctx context.Context, q *Query) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		r := w.begunReader()
+		_, err := r.Query(ctx, q)
+		r.Close()
+		ended <- err
+	}()
+	synctest.Wait()
+	return ended
+}
+
+// withFullNode runs test with a store whose queries have the least memory.
+func withFullNode(t *testing.T, test func(t *testing.T, w *twin)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := openTwin(t, "", false)
+		w.entry(1, "CREATE TABLE t(a); INSERT INTO t SELECT randomblob(100000) FROM generate_series(1, 200)")
+		w.Queries.SetCacheLimit(0)
+		test(t, w)
+		if m := &w.Queries.memory; m.used != 0 || m.parked != 0 || m.exceeding != nil || len(m.waiters) > 0 {
+			t.Errorf("after the last query, the account is %+v", m)
+		}
+	})
+}
+
+func TestQueriesWaitForMemory(t *testing.T) {
+	withFullNode(t, func(t *testing.T, w *twin) {
+		holder := w.holdMemory()
+		inEngine := w.start(t.Context(), hungryQuery())
+		manyRows := queryOf("SELECT a FROM t")
+		manyRows.Large = true
+		inRows := w.start(t.Context(), manyRows)
+		time.Sleep(time.Minute)
+		if len(inEngine)+len(inRows) > 0 {
+			t.Fatal("a large query has not waited")
+		}
+
+		w.must(<-w.start(t.Context(), queryOf("SELECT a FROM t WHERE substr(a, -9) > x'' LIMIT 1 OFFSET 150")))
+		w.entry(2, "INSERT INTO t SELECT max("+largeValues(20)+")")
+		w.Pin().Release()
+
+		timed := WithQueryLimits(t.Context(), record.SQLLimits{TimeoutMS: 300})
+		if err := <-w.start(timed, hungryQuery()); !errors.Is(err, ErrTimeout) {
+			t.Errorf("a waiting query with a timeout has ended with %v", err)
+		}
+		holder.Close()
+		w.must(errors.Join(<-inEngine, <-inRows))
+	})
+}
+
+// blockingSink waits in Flush until its context ends.
+type blockingSink struct {
+	discardingSink
+	ctx context.Context
+}
+
+func (s blockingSink) Flush() error {
+	<-s.ctx.Done()
+	return s.ctx.Err()
+}
+
+func TestStalledStreamsAndMemory(t *testing.T) {
+	withFullNode(t, func(t *testing.T, w *twin) {
+		var streams sync.WaitGroup
+		defer streams.Wait()
+		stall := func() (*Reader, context.CancelFunc) {
+			r := w.begunReader()
+			ctx, cancel := context.WithCancel(t.Context())
+			streams.Go(func() {
+				defer r.Close()
+				_ = r.Stream(ctx, &hungryQuery().SQLStatement, blockingSink{ctx: ctx})
+			})
+			synctest.Wait()
+			return r, cancel
+		}
+		_, endFirst := stall()
+		defer endFirst()
+		w.must(<-w.start(t.Context(), hungryQuery()))
+
+		second, endSecond := stall()
+		ended := w.start(t.Context(), hungryQuery())
+		if len(ended) > 0 {
+			t.Error("the memory of stalled streams has no limit")
+		}
+		if err := w.Queries.Linger(t.Context(), second); !errors.Is(err, errMemoryNeeded) {
+			t.Errorf("the stream lingers until %v", err)
+		}
+		endSecond()
+		w.must(<-ended)
+	})
+}
+
+func TestNoQueryWaitsForThePinOfATransaction(t *testing.T) {
+	withFullNode(t, func(t *testing.T, w *twin) {
+		for _, want := range []error{nil, ErrOutdated} {
+			pin := w.Pin()
+			defer pin.Release()
+			_, err := pin.Query(t.Context(), hungryQuery())
+			w.must(err)
+			w.must(<-w.start(t.Context(), hungryQuery()))
+			if _, err := pin.Query(t.Context(), queryOf("SELECT 1")); !errors.Is(err, want) {
+				t.Errorf("the next query of the transaction has ended with %v, want %v", err, want)
+			}
+		}
+	})
+}
+
+// Queries grow in random steps, stall, and give up. All of them must end, and the sum of their memory must stay bounded.
+func TestQueryMemoryIsBounded(t *testing.T) {
+	t.Parallel()
+	const limit, bound = 2 * minQueryMemory, 2*minQueryMemory + 2*readerMemory
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			var (
+				m       = queryMemory{limit: limit}
+				total   atomic.Int64
+				queries sync.WaitGroup
+			)
+			for i := range uint64(60) {
+				queries.Go(func() {
+					rng, share := rand.New(rand.NewPCG(seed, i)), new(memoryShare)
+					patience := []time.Duration{time.Second, time.Hour}[rng.IntN(2)]
+					ctx, cancel := context.WithTimeout(t.Context(), patience)
+					defer cancel()
+					var held int64
+					for goal := rng.Int64N(readerMemory); held < goal; time.Sleep(time.Duration(rng.Int64N(1e7))) {
+						step := min(1+rng.Int64N(4<<20), goal-held)
+						if !m.raise(share, held+step, ctx.Done()) {
+							if patience == time.Hour {
+								t.Errorf("with the seed %d, a query waits forever", seed)
+							}
+							break
+						}
+						held += step
+						if sum := total.Add(step); sum > bound {
+							t.Errorf("with the seed %d, the queries hold %d MiB", seed, sum>>20)
+						}
+						if i%3 == 0 {
+							m.park(share)
+						}
+					}
+					total.Add(-held)
+					m.set(share, 0)
+				})
+			}
+			queries.Wait()
+		})
+	}
+}
