@@ -18,16 +18,20 @@ const (
 	queryGrace = 10 * time.Millisecond
 	// transactionGrace is the grace period of the writing connection and of a Pin, which transactions depend on.
 	transactionGrace = 100 * time.Millisecond
-	// maxCallTime is the processor time that a measured record may spend in SQL functions and in searches of virtual
-	// tables. It ends the calls whose work the meter underestimates, and is far above the time of maxSteps.
-	maxCallTime = 30 * time.Second
 )
+
+// The meter underestimates the work of some calls of SQL functions and of some searches of virtual tables. A measured record
+// therefore has limits on the processor time of these calls, which are far above what maxSteps permits otherwise.
+const maxCallTime, maxTotalCallTime = 20 * time.Second, 5 * time.Minute
+
+// callLimits holds the limits for one call, and for all calls of a record.
+type callLimits struct{ each, total time.Duration }
 
 // errHalted means that the writing connection was halted, and has been abandoned.
 var errHalted = errors.New("sqlite: the statement was halted")
 
-var errCallTime = refuseAs(sqlite3.INTERRUPT,
-	"the statement takes too long: its functions and searches use more than %v of processor time", maxCallTime)
+var errCallTime = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: a function or a search may use %.0f seconds "+
+	"of processor time, and all of them together %.0f minutes", maxCallTime.Seconds(), maxTotalCallTime.Minutes())
 
 // watch starts a watchdog that may halt c. Until unwatch is called, c may be used only while faults are recovered from;
 // see guardEngine.
@@ -69,7 +73,7 @@ func (w *writer) runWatched(op operation, left *budget) (execResult, error) {
 	return results, err
 }
 
-// timeCalls makes the calls of a statement count against maxCallTime, until stop is called.
+// timeCalls makes the calls of a statement count against the callLimits, until stop is called.
 func (w *writer) timeCalls() (stop func()) {
 	host := &w.c.host
 	host.TracksCalls = true
@@ -79,14 +83,20 @@ func (w *writer) timeCalls() (stop func()) {
 // laneDeadline returns the watchdog.Config.IsDue of a record in a Lane. The record must end when the Lane is closed, or
 // when its calls have taken too long. The time of the calls is sampled.
 func (w *writer) laneDeadline() func(used time.Duration) bool {
-	ctx, host, limit := w.ctx, &w.c.host, w.callTime
-	var sampled, inCalls time.Duration
+	ctx, host, limits := w.ctx, &w.c.host, w.callLimits
+	var (
+		call                      uint64
+		sampled, callBegan, total time.Duration
+	)
 	return func(used time.Duration) bool {
-		if host.InCall() {
-			inCalls += used - sampled
+		if current := host.CurrentCall(); current != call || current == 0 {
+			call, callBegan = current, used
+		}
+		if call != 0 {
+			total += used - sampled
 		}
 		sampled = used
-		return inCalls > limit || ctx.Err() != nil
+		return used-callBegan > limits.each || total > limits.total || ctx.Err() != nil
 	}
 }
 

@@ -18,7 +18,7 @@ const endlessCall = "unhex(repeat('-', 2000000), repeat('x', 2000000) || '-')"
 func inCall(t *testing.T, c *conn, fn func()) {
 	go func() {
 		for seen := 0; seen < 2 && t.Context().Err() == nil; <-time.After(10 * time.Millisecond) {
-			if c.host.InCall() {
+			if c.host.CurrentCall() != 0 {
 				seen++
 			}
 		}
@@ -161,7 +161,7 @@ func openSlowLane(w *twin, slow Step) *Lane {
 func TestRollbackEndsACall(t *testing.T) {
 	t.Parallel()
 	onDiskAndInMemory(t, func(t *testing.T, w *twin) {
-		w.w.callTime = noTimeLimit
+		w.w.callLimits = callLimits{each: noTimeLimit, total: noTimeLimit}
 		calling := make(chan struct{})
 		inCall(t, w.w.c, func() { close(calling) })
 		openSlowLane(w, scheduledStep("INSERT INTO t VALUES("+endlessCall+")"))
@@ -174,19 +174,21 @@ func TestRollbackEndsACall(t *testing.T) {
 
 func TestCallsOfAWriteHaveATimeLimit(t *testing.T) {
 	t.Parallel()
-	for name, sql := range map[string]string{
-		"a function": "INSERT INTO t VALUES(" + endlessCall + ")",
-		"a search":   "INSERT INTO t SELECT rowid FROM words(repeat('w* ', 30000))",
+	each, total := callLimits{each: time.Millisecond, total: noTimeLimit}, callLimits{each: noTimeLimit, total: time.Millisecond}
+	for sql, limits := range map[string]callLimits{
+		"INSERT INTO t VALUES(" + endlessCall + ")":                                                 each,
+		"INSERT INTO t SELECT rowid FROM words(repeat('w* ', 30000))":                               each,
+		"INSERT INTO t SELECT length(decimal_pow2(-999 - value % 2)) FROM generate_series(1, 9e18)": total,
 	} {
 		w := openSlowTwin(t, "")
 		w.entry(2, "CREATE TABLE t(a)")
-		w.w.callTime = 10 * time.Millisecond
+		w.w.callLimits = limits
 		l := w.OpenLane([]Step{scheduledStep("INSERT INTO t VALUES(2)"), scheduledStep(sql)}, false)
 		w.must(w.StartLane())
 		o, err := l.Outcome(t.Context(), 2)
 		w.must(err)
 		if o.Excess == nil || !o.Ended || !isFault(o.Excess.Result.Fault, errCallTime) {
-			t.Errorf("%s has the outcome %+v", name, o)
+			t.Errorf("%s has the outcome %+v", sql, o)
 		}
 		w.must(w.RollbackLane())
 		wantRows(t, w.Store, 0)
@@ -201,7 +203,7 @@ func TestCommittedWriteOutlastsTheTimeLimit(t *testing.T) {
 	lifted.Limits = record.SQLLimits{TimeoutMS: 60_000, Trusted: true}
 	for exceeds, step := range map[bool]Step{true: slow, false: lifted} {
 		w := openTwin(t, "", false)
-		w.w.callTime = 0
+		w.w.callLimits = callLimits{}
 		l := openSlowLane(w, step)
 		w.must(l.Wait(t.Context()))
 		if excess := l.Progress().Excess; exceeds != (excess != nil) {

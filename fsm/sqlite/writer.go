@@ -3,7 +3,6 @@ package sqlite
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
@@ -52,7 +51,7 @@ type writer struct {
 	meterScale     func() float64     // see Config.MeterScale
 	onWrite        func(table string) // see Config.OnWrite
 	onRefusedStep  func()             // see Config.OnRefusedStep
-	callTime       time.Duration      // maxCallTime, except in tests
+	callLimits     callLimits         // lower than usual in tests
 
 	// schemaMemory is the memory that the connection had after it had loaded the schema, and freeMemory is the result of
 	// measuredMemory at the start of the current Rehearsal or Lane.
@@ -101,7 +100,7 @@ func openWriter(
 	w := &writer{
 		location: loc, usage: usage, journal: journal, shrinking: shrinking, space: space, committed: committed,
 		freeMemory: measuredMemory(), ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
-		callTime: maxCallTime,
+		callLimits: callLimits{each: maxCallTime, total: maxTotalCallTime},
 	}
 	return w, w.connect()
 }

@@ -69,43 +69,51 @@ func (h *Host) yielding(name string, _ any) any {
 	}
 }
 
-// InCall reports whether the engine is in an SQL function or in a search of a virtual table, provided that h.TracksCalls
-// is set. It may be called from any goroutine.
-func (h *Host) InCall() bool { return h.calls.Load() > 0 }
+// CurrentCall returns a number that identifies the running call of an SQL function or the running search of a virtual
+// table, or 0 if there is none. It needs h.TracksCalls, and may be called from any goroutine.
+func (h *Host) CurrentCall() uint64 { return h.currentCall.Load() }
 
-// countCall adds to the number of running calls, which can nest.
-func (h *Host) countCall(delta int32) {
+// enterCall notes the start of a call. Calls can nest, so the result must be passed to leaveCall.
+func (h *Host) enterCall() (outer uint64) {
+	if !h.TracksCalls {
+		return 0
+	}
+	h.calls++
+	return h.currentCall.Swap(h.calls)
+}
+
+func (h *Host) leaveCall(outer uint64) {
 	if h.TracksCalls {
-		h.calls.Add(delta)
+		h.currentCall.Store(outer)
 	}
 }
 
-// trackingSearches wraps the methods with which virtual tables find rows, so that InCall notices them. It returns nil for
-// other functions.
+// trackingSearches wraps the methods with which virtual tables find rows, so that CurrentCall notices them. It returns nil
+// for other functions.
 func (h *Host) trackingSearches(name string, entry any) any {
 	switch name {
 	case "_fts5FilterMethod", "_fts5VocabFilterMethod", "_rtreeFilter", "_geopolyFilter":
 		call := entry.(func(int32, int32, int32, int32, int32) int32)
 		return func(cursor, plan, text, n, args int32) int32 {
-			h.countCall(1)
+			outer := h.enterCall()
 			rc := call(cursor, plan, text, n, args)
-			h.countCall(-1)
+			h.leaveCall(outer)
 			return rc
 		}
 	case "_fts5NextMethod", "_fts5VocabNextMethod", "_rtreeNext", "_jsonEachNext":
 		call := entry.(func(int32) int32)
 		return func(cursor int32) int32 {
-			h.countCall(1)
+			outer := h.enterCall()
 			rc := call(cursor)
-			h.countCall(-1)
+			h.leaveCall(outer)
 			return rc
 		}
 	case "_fts5ColumnMethod", "_jsonEachColumn":
 		call := entry.(func(int32, int32, int32) int32)
 		return func(cursor, ctx, column int32) int32 {
-			h.countCall(1)
+			outer := h.enterCall()
 			rc := call(cursor, ctx, column)
-			h.countCall(-1)
+			h.leaveCall(outer)
 			return rc
 		}
 	}

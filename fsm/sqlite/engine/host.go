@@ -50,11 +50,12 @@ type Host struct {
 	MayGrow func(bytes int64) bool
 	// Yield, unless it is nil, replaces runtime.Gosched, which a running statement calls regularly.
 	Yield func()
-	// TracksCalls enables InCall. It may change only while the engine is idle.
+	// TracksCalls enables CurrentCall. It may change only while the engine is idle.
 	TracksCalls bool
 
 	mapping       mapping
-	calls         atomic.Int32 // see InCall
+	currentCall   atomic.Uint64
+	calls         uint64 // the number of calls that have been tracked
 	generator     generator
 	limits        Limits
 	env           *sqlite3.ExtEnv

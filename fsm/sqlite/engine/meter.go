@@ -97,9 +97,9 @@ func (h *Host) meteredFunction(name string, call func(int32, int32, int32)) any 
 			// Skipping the call yields NULL, which is harmless because the statement has been interrupted.
 			return
 		}
-		h.countCall(1)
+		outer := h.enterCall()
 		call(ctx, n, args)
-		h.countCall(-1)
+		h.leaveCall(outer)
 		h.Spend(h.resultOf(ctx) / WrittenPerStep)
 	}
 }
