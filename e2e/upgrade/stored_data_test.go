@@ -50,6 +50,8 @@ type storedData struct {
 //     after an index is added to an analyzed table.
 //   - format-8 was written by commit bac8371, also with record format 14. It has an embedded collection with its
 //     passages, a deployment, and values of random() and randomblob() from a plain write, a transaction and a slow write.
+//   - format-9 was written by commit 824b76b. It has record format 15, with random values that derive from secrets,
+//     passages with titles, an orphan, and writes with foreign keys off that only the check of all tables refuses.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	samples, err := filepath.Glob(*stored)
