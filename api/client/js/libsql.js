@@ -108,9 +108,9 @@ function isRefused(error) {
  * @property {string[]} counters those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that it takes from earlier writes
  */
 
-/** Matches space, a comment, a quoted token, a word or any other character. A doubled quote begins another token. */
+/** Matches space, a comment, a quoted token, a word or any other character. */
 const TOKEN =
-  /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
+  /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|(?:"[^"]*"?)+|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
 
 const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
 const INSERT_VERBS = ['INSERT', 'REPLACE'];
@@ -126,12 +126,12 @@ class Lexer {
   /** @param {string} text */
   constructor(text) { this.text = text; }
 
-  /** Returns the next token in upper case, or an empty string at the end. */
+  /** Returns the next token with its ASCII letters in upper case, or an empty string at the end. */
   next() {
     TOKEN.lastIndex = this.at;
     for (let match; (match = TOKEN.exec(this.text));) {
       this.at = TOKEN.lastIndex;
-      if (!match[1]) return match[0].toUpperCase();
+      if (!match[1]) return match[0].replace(/[a-z]+/g, letters => letters.toUpperCase());
     }
     return '';
   }
@@ -201,7 +201,20 @@ function createsTableFromQuery(tokens) {
 }
 
 /** @param {string} token */
-const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1) : token);
+const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1).replaceAll('""', '"') : token);
+
+/** Describes a write that creates, fills, renames or drops a table. For any other write, all parts are empty.
+ *  @param {{words: string[], body: {sql: string}}} write */
+function parseChange({ words: [verb], body: { sql } }) {
+  const tokens = /TABLE|FROM/i.test(sql) ? new Lexer(sql).rest() : [];
+  const words = tokens.filter(token => !['IF', 'NOT', 'EXISTS', ';'].includes(token));
+  const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
+  const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
+  if (start < 0) return { verb: '', name: '', newName: '', sources: [] };
+  const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
+  const sources = words.flatMap((word, i) => (word === 'FROM' || word === 'JOIN' ? [nameAt(i + 1)] : []));
+  return { verb, name: nameAt(start + 1), newName, sources };
+}
 
 /** Splits a script into its statements. A trigger contains semicolons, and ends with `; END`.
  *  @type {(script: string) => string[]} */
@@ -531,11 +544,14 @@ class Connection {
 
   /** @type {(readOnly: boolean, keysOn?: boolean) => Promise<OpenTransaction>} */
   async #begin(readOnly, keysOn = this.#keys.on) {
+    const { deferred } = this.#keys;
+    this.#keys.deferred = false;
     const tx = await this.#database.begin(readOnly);
     const open = { tx, readOnly, keysOn: true, keysFixed: !keysOn, verbs: [], savepoints: [] };
     this.#open = open;
     try {
       await this.#switchKeys(open, keysOn);
+      if (deferred && !readOnly) await this.#database.write([bare('PRAGMA defer_foreign_keys=ON')], tx);
     } catch (error) {
       await this.rollback();
       throw error;
@@ -619,25 +635,29 @@ class Connection {
       checkCounters(statement, verbs);
       if (!verbs.includes(statement.words[0])) verbs.push(statement.words[0]);
     }
-    if (!open && !this.#keys.on) return this.#writeWithKeysOff(group);
-    const replies = await this.#database.write(group.map(({ body }) => body), open?.tx);
-    if (open) open.verbs = verbs;
-    return replies;
+    const { rebuilds } = this.#keys, keysOff = rebuilds.checkDrops(group, !(open?.keysOn ?? this.#keys.on));
+    try {
+      if (open && keysOff) await this.#switchKeys(open, false);
+      const replies = keysOff && !open ? await this.#writeWithKeysOff(group)
+        : await this.#database.write(group.map(({ body }) => body), open?.tx);
+      if (open) open.verbs = verbs;
+      else this.#keys.deferred = false;
+      for (const write of group) rebuilds.note(write, keysOff);
+      return replies;
+    } catch (error) {
+      for (const write of group) rebuilds.note(write, keysOff, error);
+      throw error;
+    }
   }
 
   /** @type {(group: Prepared[]) => Promise<Reply[]>} */
-  async #writeWithKeysOff(group) {
-    try {
-      const replies = await this.#writeAfter('PRAGMA foreign_keys=OFF', group).catch(error => {
-        if (!this.#keys.excuses(group, error)) throw error;
-        return this.#writeAfter('PRAGMA foreign_keys=UNCHECKED', group);
-      });
-      this.#keys.note(group, true);
-      return replies;
-    } catch (error) {
-      this.#keys.note(group, false);
-      throw error;
-    }
+  #writeWithKeysOff(group) {
+    /** @type {(sql: string) => Promise<boolean>} */
+    const hasRow = sql => this.#database.read(bare(sql)).then(({ rows }) => !!rows?.length, () => false);
+    return this.#writeAfter('PRAGMA foreign_keys=OFF', group).catch(async error => {
+      if (!await this.#keys.rebuilds.excuses(group, error, hasRow)) throw error;
+      return this.#writeAfter('PRAGMA foreign_keys=UNCHECKED', group);
+    });
   }
 
   /** Runs a pragma and writes in a transaction of their own.
@@ -657,6 +677,7 @@ class Connection {
   /** @type {(statement: Prepared) => Promise<Reply>} */
   async #pragma({ words, body }) {
     const { name, value } = parsePragma(words), open = this.#open;
+    if (name === 'LEGACY_ALTER_TABLE' && value) this.#keys.rebuilds.legacy = isOn(value);
     if (describes(words)) return this.#database.read(body, open?.tx);
     if (name === 'FOREIGN_KEYS' && !value) {
       const on = open?.keysOn ?? this.#keys.on;
@@ -667,7 +688,8 @@ class Connection {
       if (!open) this.#keys.on = isOn(value);
       else if (!open.keysFixed) await this.#switchKeys(open, isOn(value));
     } else if (name === 'DEFER_FOREIGN_KEYS') {
-      if (open && !open.readOnly) await this.#database.write([body], open.tx);
+      if (!open) this.#keys.deferred = isOn(value);
+      else if (!open.readOnly) await this.#database.write([body], open.tx);
     } else if (STORED_PRAGMAS.includes(name)) {
       await this.#database.write([body], open?.tx);
     }
@@ -803,15 +825,81 @@ class Database {
   follow(query) { return this.#db.with({ parse: this.#parse }).liveCall({ statements: [query], ...LOSSLESS }); }
 }
 
+// The steps by which a client replaces a table. Decision 62 gives the reasons for the rules.
+
+const REMEDY = 'to rebuild the table, run PRAGMA foreign_keys=OFF, create its replacement and fill it with '
+  + 'INSERT ... SELECT, or use one transaction; to drop it for good, first drop or delete what refers to it';
+
+/** @type {(error: unknown) => error is Error} */
+const isKeyError = error => isRefused(error) && /foreign key (constraint failed|mismatch)/i.test(error.message);
+
+/** Follows the writes of one client. */
+class Rebuilds {
+  /** Whether the client has asked for legacy_alter_table, which the nodes refuse. */
+  legacy = false;
+  #creations = 0;
+  /** What the client has done to each table, as in internal/sqltext/rebuild.go.
+   *  @type {Record<string, {creation: number, copy?: string, formerName?: string, isCopy?: boolean, scratch?: boolean,
+   *    held?: boolean, setAside?: boolean}>} */
+  #tables = Object.create(null);
+
+  /** @param {string} name */
+  #table(name) { return this.#tables[name] ??= { creation: 0 }; }
+
+  /** Records a write and its error, if it has failed. It adds the remedy to the error of a drop.
+   *  @type {(write: Prepared, keysOff: boolean, error?: unknown) => void} */
+  note(write, keysOff, error = undefined) {
+    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name);
+    if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
+    for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
+      source.copy = error ? undefined : name;
+      source.held = !!error && keysOff && (isKeyError(error) || !source.scratch);
+      table.isCopy ||= !error;
+    }
+    if (verb === 'DROP' && isKeyError(error) && !error.message.endsWith(REMEDY)) error.message += `: ${REMEDY}`;
+    if (error || (verb !== 'DROP' && !newName)) return;
+    if (newName) this.#tables[newName] = { creation: 0, formerName: table.isCopy ? '' : name, setAside: this.legacy };
+    if (table.copy) this.#table(table.copy).scratch = false;
+    delete this.#tables[name];
+  }
+
+  /** Returns whether writes must run with foreign keys off. It refuses once to drop a table whose copy has failed.
+   *  @type {(writes: Prepared[], keysOff: boolean) => boolean} */
+  checkDrops(writes, keysOff) {
+    const changes = writes.map(parseChange);
+    const drops = changes.filter(({ verb }) => verb === 'DROP').map(({ name }) => name);
+    const held = drops.find(name => this.#table(name).held && !changes.some(({ sources }) => sources.includes(name)));
+    if (!held) return keysOff || drops.some(name => this.#table(name).setAside);
+    this.#table(held).held = false;
+    throw refusal(`DROP TABLE ${held} was not run, because copying the table's rows has failed: `
+      + 'copy them first, or repeat the statement to discard them');
+  }
+
+  /** Returns whether refused writes are steps of a rebuild, which must be repeated without the check of foreign keys.
+   *  @type {(writes: Prepared[], error: unknown, hasRow: (query: string) => Promise<boolean>) => Promise<boolean>} */
+  async excuses(writes, error, hasRow) {
+    const changes = writes.map(parseChange);
+    const keepsRows = writes.every(({ words }, i) => ['CREATE', 'DROP'].includes(words[0]) || changes[i].newName);
+    if (!isKeyError(error) || !keepsRows) return false;
+    for (const { name } of changes.filter(({ verb }) => verb === 'DROP')) {
+      const { copy = '', formerName, setAside } = this.#table(name);
+      // The references follow a rename, so they would miss a copy that has the former name.
+      if (!this.#table(copy).isCopy || copy === formerName || setAside) return false;
+      const [original, filled] = [name, copy].map(table => `EXISTS (SELECT 1 FROM "${table.replaceAll('"', '""')}")`);
+      if (!await hasRow(`SELECT 1 WHERE ${original} <= ${filled}`)) return false;
+    }
+    return true;
+  }
+}
+
 // PRAGMA foreign_keys, which the nodes forget at each commit. Decision 62 gives the reasons for the rules.
 
-/** The setting of a client, and the progress of its rebuild of a table. */
+/** The setting of a client, and the progress of its rebuilds of tables. */
 class ForeignKeys {
+  rebuilds = new Rebuilds();
+  /** Whether PRAGMA defer_foreign_keys waits for the next transaction. A write outside a transaction ends it. */
+  deferred = false;
   #on = true;
-  /** Whether a table has been created since foreign keys were turned off. */
-  #created = false;
-  /** Whether the latest attempt to fill a table has failed. */
-  #copyFailed = false;
   /** Numbers the switches and the calls of `isolate` in the order in which they begin. */
   #clock = 0;
   /** The number of the call that has made the current setting. */
@@ -822,50 +910,23 @@ class ForeignKeys {
   set on(on) {
     this.#on = on;
     this.#switchedAt = ++this.#clock;
-    if (on) this.#created = this.#copyFailed = false;
   }
 
-  /** Calls `work` with a copy, which other calls can neither see nor change. Afterwards, what `work` has changed is
-   *  taken over, unless a call that began later has switched the setting.
+  /** Calls `work` with a copy of the setting, which other calls can neither see nor change. Afterwards, a switch by
+   *  `work` is taken over, unless a call that began later has switched the setting.
    *  @type {(work: (keys: ForeignKeys) => Promise<void>) => Promise<void>} */
   async isolate(work) {
-    const copy = new ForeignKeys(), began = ++this.#clock, created = this.#created, copyFailed = this.#copyFailed;
-    copy.#assign(this);
+    const copy = new ForeignKeys(), began = ++this.#clock;
+    copy.#on = this.#on;
+    copy.rebuilds = this.rebuilds;
     try {
       await work(copy);
     } finally {
-      const switched = copy.#switchedAt > 0, noted = copy.#created !== created || copy.#copyFailed !== copyFailed;
-      if (this.#switchedAt < began && (switched || (noted && copy.#on === this.#on))) {
-        this.#assign(copy);
-        if (switched) this.#switchedAt = began;
+      if (copy.#switchedAt > 0 && this.#switchedAt < began) {
+        this.#on = copy.#on;
+        this.#switchedAt = began;
       }
     }
-  }
-
-  /** @param {ForeignKeys} other */
-  #assign(other) {
-    this.#on = other.#on;
-    this.#created = other.#created;
-    this.#copyFailed = other.#copyFailed;
-  }
-
-  /** Records the outcome of writes that were sent outside a transaction, with foreign keys off.
-   *  @type {(writes: Prepared[], succeeded: boolean) => void} */
-  note(writes, succeeded) {
-    for (const { words: [verb, object] } of writes) {
-      if (verb === 'CREATE' && object === 'TABLE') this.#created ||= succeeded;
-      if (verb === 'INSERT' || verb === 'REPLACE') this.#copyFailed = !succeeded;
-    }
-  }
-
-  /** Returns whether refused writes must be repeated without the check of foreign keys. In a rebuild, the children lack
-   *  their parent from its drop until the copy has its name and its unique indexes.
-   *  @type {(writes: Prepared[], error: unknown) => boolean} */
-  excuses(writes, error) {
-    const failsCheck = isRefused(error)
-      && (error.sqlite_code === 'SQLITE_CONSTRAINT_FOREIGNKEY' || error.message.startsWith('foreign key mismatch'));
-    const changesSchema = writes.every(({ words: [verb] }) => ['CREATE', 'ALTER', 'DROP'].includes(verb));
-    return failsCheck && changesSchema && this.#created && !this.#copyFailed;
   }
 }
 

@@ -57,11 +57,14 @@ export class Connection {
 
   /** @type {(readOnly: boolean, keysOn?: boolean) => Promise<OpenTransaction>} */
   async #begin(readOnly, keysOn = this.#keys.on) {
+    const { deferred } = this.#keys;
+    this.#keys.deferred = false;
     const tx = await this.#database.begin(readOnly);
     const open = { tx, readOnly, keysOn: true, keysFixed: !keysOn, verbs: [], savepoints: [] };
     this.#open = open;
     try {
       await this.#switchKeys(open, keysOn);
+      if (deferred && !readOnly) await this.#database.write([bare('PRAGMA defer_foreign_keys=ON')], tx);
     } catch (error) {
       await this.rollback();
       throw error;
@@ -145,25 +148,29 @@ export class Connection {
       checkCounters(statement, verbs);
       if (!verbs.includes(statement.words[0])) verbs.push(statement.words[0]);
     }
-    if (!open && !this.#keys.on) return this.#writeWithKeysOff(group);
-    const replies = await this.#database.write(group.map(({ body }) => body), open?.tx);
-    if (open) open.verbs = verbs;
-    return replies;
+    const { rebuilds } = this.#keys, keysOff = rebuilds.checkDrops(group, !(open?.keysOn ?? this.#keys.on));
+    try {
+      if (open && keysOff) await this.#switchKeys(open, false);
+      const replies = keysOff && !open ? await this.#writeWithKeysOff(group)
+        : await this.#database.write(group.map(({ body }) => body), open?.tx);
+      if (open) open.verbs = verbs;
+      else this.#keys.deferred = false;
+      for (const write of group) rebuilds.note(write, keysOff);
+      return replies;
+    } catch (error) {
+      for (const write of group) rebuilds.note(write, keysOff, error);
+      throw error;
+    }
   }
 
   /** @type {(group: Prepared[]) => Promise<Reply[]>} */
-  async #writeWithKeysOff(group) {
-    try {
-      const replies = await this.#writeAfter('PRAGMA foreign_keys=OFF', group).catch(error => {
-        if (!this.#keys.excuses(group, error)) throw error;
-        return this.#writeAfter('PRAGMA foreign_keys=UNCHECKED', group);
-      });
-      this.#keys.note(group, true);
-      return replies;
-    } catch (error) {
-      this.#keys.note(group, false);
-      throw error;
-    }
+  #writeWithKeysOff(group) {
+    /** @type {(sql: string) => Promise<boolean>} */
+    const hasRow = sql => this.#database.read(bare(sql)).then(({ rows }) => !!rows?.length, () => false);
+    return this.#writeAfter('PRAGMA foreign_keys=OFF', group).catch(async error => {
+      if (!await this.#keys.rebuilds.excuses(group, error, hasRow)) throw error;
+      return this.#writeAfter('PRAGMA foreign_keys=UNCHECKED', group);
+    });
   }
 
   /** Runs a pragma and writes in a transaction of their own.
@@ -183,6 +190,7 @@ export class Connection {
   /** @type {(statement: Prepared) => Promise<Reply>} */
   async #pragma({ words, body }) {
     const { name, value } = parsePragma(words), open = this.#open;
+    if (name === 'LEGACY_ALTER_TABLE' && value) this.#keys.rebuilds.legacy = isOn(value);
     if (describes(words)) return this.#database.read(body, open?.tx);
     if (name === 'FOREIGN_KEYS' && !value) {
       const on = open?.keysOn ?? this.#keys.on;
@@ -193,7 +201,8 @@ export class Connection {
       if (!open) this.#keys.on = isOn(value);
       else if (!open.keysFixed) await this.#switchKeys(open, isOn(value));
     } else if (name === 'DEFER_FOREIGN_KEYS') {
-      if (open && !open.readOnly) await this.#database.write([body], open.tx);
+      if (!open) this.#keys.deferred = isOn(value);
+      else if (!open.readOnly) await this.#database.write([body], open.tx);
     } else if (STORED_PRAGMAS.includes(name)) {
       await this.#database.write([body], open?.tx);
     }

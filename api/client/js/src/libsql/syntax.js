@@ -8,9 +8,9 @@
  * @property {string[]} counters those of LAST_INSERT_ROWID, CHANGES and TOTAL_CHANGES that it takes from earlier writes
  */
 
-/** Matches space, a comment, a quoted token, a word or any other character. A doubled quote begins another token. */
+/** Matches space, a comment, a quoted token, a word or any other character. */
 const TOKEN =
-  /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
+  /([ \t\r\n\f\ufeff]+|--[^\n]*|\/\*[^]*?(?:\*\/|$))|'[^']*'?|(?:"[^"]*"?)+|`[^`]*`?|\[[^\]]*\]?|[\w$\x80-\uffff]+|[^]/y;
 
 const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
 export const INSERT_VERBS = ['INSERT', 'REPLACE'];
@@ -26,12 +26,12 @@ class Lexer {
   /** @param {string} text */
   constructor(text) { this.text = text; }
 
-  /** Returns the next token in upper case, or an empty string at the end. */
+  /** Returns the next token with its ASCII letters in upper case, or an empty string at the end. */
   next() {
     TOKEN.lastIndex = this.at;
     for (let match; (match = TOKEN.exec(this.text));) {
       this.at = TOKEN.lastIndex;
-      if (!match[1]) return match[0].toUpperCase();
+      if (!match[1]) return match[0].replace(/[a-z]+/g, letters => letters.toUpperCase());
     }
     return '';
   }
@@ -101,7 +101,20 @@ function createsTableFromQuery(tokens) {
 }
 
 /** @param {string} token */
-export const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1) : token);
+export const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1).replaceAll('""', '"') : token);
+
+/** Describes a write that creates, fills, renames or drops a table. For any other write, all parts are empty.
+ *  @param {{words: string[], body: {sql: string}}} write */
+export function parseChange({ words: [verb], body: { sql } }) {
+  const tokens = /TABLE|FROM/i.test(sql) ? new Lexer(sql).rest() : [];
+  const words = tokens.filter(token => !['IF', 'NOT', 'EXISTS', ';'].includes(token));
+  const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
+  const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
+  if (start < 0) return { verb: '', name: '', newName: '', sources: [] };
+  const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
+  const sources = words.flatMap((word, i) => (word === 'FROM' || word === 'JOIN' ? [nameAt(i + 1)] : []));
+  return { verb, name: nameAt(start + 1), newName, sources };
+}
 
 /** Splits a script into its statements. A trigger contains semicolons, and ends with `; END`.
  *  @type {(script: string) => string[]} */

@@ -1,0 +1,71 @@
+// The steps by which a client replaces a table. Decision 62 gives the reasons for the rules.
+
+import { isRefused, refusal } from './error.js';
+import { parseChange } from './syntax.js';
+
+/** @typedef {import('./statement.js').Prepared} Prepared */
+
+const REMEDY = 'to rebuild the table, run PRAGMA foreign_keys=OFF, create its replacement and fill it with '
+  + 'INSERT ... SELECT, or use one transaction; to drop it for good, first drop or delete what refers to it';
+
+/** @type {(error: unknown) => error is Error} */
+const isKeyError = error => isRefused(error) && /foreign key (constraint failed|mismatch)/i.test(error.message);
+
+/** Follows the writes of one client. */
+export class Rebuilds {
+  /** Whether the client has asked for legacy_alter_table, which the nodes refuse. */
+  legacy = false;
+  #creations = 0;
+  /** What the client has done to each table, as in internal/sqltext/rebuild.go.
+   *  @type {Record<string, {creation: number, copy?: string, formerName?: string, isCopy?: boolean, scratch?: boolean,
+   *    held?: boolean, setAside?: boolean}>} */
+  #tables = Object.create(null);
+
+  /** @param {string} name */
+  #table(name) { return this.#tables[name] ??= { creation: 0 }; }
+
+  /** Records a write and its error, if it has failed. It adds the remedy to the error of a drop.
+   *  @type {(write: Prepared, keysOff: boolean, error?: unknown) => void} */
+  note(write, keysOff, error = undefined) {
+    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name);
+    if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
+    for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
+      source.copy = error ? undefined : name;
+      source.held = !!error && keysOff && (isKeyError(error) || !source.scratch);
+      table.isCopy ||= !error;
+    }
+    if (verb === 'DROP' && isKeyError(error) && !error.message.endsWith(REMEDY)) error.message += `: ${REMEDY}`;
+    if (error || (verb !== 'DROP' && !newName)) return;
+    if (newName) this.#tables[newName] = { creation: 0, formerName: table.isCopy ? '' : name, setAside: this.legacy };
+    if (table.copy) this.#table(table.copy).scratch = false;
+    delete this.#tables[name];
+  }
+
+  /** Returns whether writes must run with foreign keys off. It refuses once to drop a table whose copy has failed.
+   *  @type {(writes: Prepared[], keysOff: boolean) => boolean} */
+  checkDrops(writes, keysOff) {
+    const changes = writes.map(parseChange);
+    const drops = changes.filter(({ verb }) => verb === 'DROP').map(({ name }) => name);
+    const held = drops.find(name => this.#table(name).held && !changes.some(({ sources }) => sources.includes(name)));
+    if (!held) return keysOff || drops.some(name => this.#table(name).setAside);
+    this.#table(held).held = false;
+    throw refusal(`DROP TABLE ${held} was not run, because copying the table's rows has failed: `
+      + 'copy them first, or repeat the statement to discard them');
+  }
+
+  /** Returns whether refused writes are steps of a rebuild, which must be repeated without the check of foreign keys.
+   *  @type {(writes: Prepared[], error: unknown, hasRow: (query: string) => Promise<boolean>) => Promise<boolean>} */
+  async excuses(writes, error, hasRow) {
+    const changes = writes.map(parseChange);
+    const keepsRows = writes.every(({ words }, i) => ['CREATE', 'DROP'].includes(words[0]) || changes[i].newName);
+    if (!isKeyError(error) || !keepsRows) return false;
+    for (const { name } of changes.filter(({ verb }) => verb === 'DROP')) {
+      const { copy = '', formerName, setAside } = this.#table(name);
+      // The references follow a rename, so they would miss a copy that has the former name.
+      if (!this.#table(copy).isCopy || copy === formerName || setAside) return false;
+      const [original, filled] = [name, copy].map(table => `EXISTS (SELECT 1 FROM "${table.replaceAll('"', '""')}")`);
+      if (!await hasRow(`SELECT 1 WHERE ${original} <= ${filled}`)) return false;
+    }
+    return true;
+  }
+}
