@@ -10,9 +10,9 @@ import (
 // another table, copy the rows, drop the original, and rename the copy. Decision 62 gives the reasons for its rules.
 // The zero value is ready to use.
 type Rebuilds struct {
+	HoldsAll  bool              // Every failed copy holds its source, because the caller continues after any error.
 	tables    map[string]*table // by name in upper case
 	creations int               // the number of CREATE TABLE statements
-	dropped   bool              // A replaced table has been dropped since foreign keys were turned off.
 	legacy    bool              // The connection has asked for legacy_alter_table, which the nodes refuse.
 }
 
@@ -22,31 +22,30 @@ type table struct {
 	copy       string // the younger table that has received its rows, unless the last such copy has failed
 	isCopy     bool   // It has received the rows of an older table.
 	formerName string // its name before it was renamed, unless it is a copy
+	scratch    bool   // It was created with foreign keys off, and is not the copy of a table that is gone.
 	held       bool   // Its next drop is refused.
 	setAside   bool   // It got its name while the connection asked for legacy_alter_table.
 }
 
-// KeysTurnedOff must be called when the connection turns foreign keys off.
-func (r *Rebuilds) KeysTurnedOff() { r.dropped = false }
-
-// Note records a statement that the connection has sent, and whether it has succeeded.
-func (r *Rebuilds) Note(s *Statement, ok bool) {
-	switch n := len(s.Tokens); {
+// Note records a statement that the connection has sent, and its error.
+func (r *Rebuilds) Note(s *Statement, err error, keysOff bool) {
+	switch ok := err == nil; {
 	case s.Word(0) == "PRAGMA":
 		if name, value, set := s.Pragma(); set && name == "legacy_alter_table" {
 			r.legacy = IsOn(value)
 		}
 	case s.createsTable():
 		r.creations++
-		r.table(s.tableAfter("TABLE")).creation = r.creations
-		r.noteCopy(s, ok)
+		t := r.table(s.target())
+		t.creation, t.scratch = r.creations, keysOff && ok
 	case ok && s.DropsTable():
-		r.dropped = r.dropped || r.isReplaced(s)
+		r.table(r.table(s.tableAfter("TABLE")).copy).scratch = false
 		delete(r.tables, s.tableAfter("TABLE"))
-	case ok && s.Word(0) == "ALTER" && s.Word(n-3) == "RENAME" && s.Word(n-2) == "TO":
-		r.noteRename(s.tableAfter("TABLE"), s.name(n-1))
-	case r.creations > 0:
-		r.noteCopy(s, ok)
+	case ok && s.renamesTable():
+		r.noteRename(s.tableAfter("TABLE"), s.name(len(s.Tokens)-1))
+	}
+	if r.creations > 0 && s.target() != "" {
+		r.noteCopy(s, err, keysOff)
 	}
 }
 
@@ -70,39 +69,22 @@ func (r *Rebuilds) noteRename(from, to string) {
 	r.tables[to] = renamed
 }
 
-func (r *Rebuilds) noteCopy(s *Statement, ok bool) {
-	for _, t := range r.originals(s) {
-		t.copy = ""
-		if ok {
-			t.copy, t.held = s.target(), false
-			r.table(t.copy).isCopy = true
-		}
-	}
-}
-
-// originals returns the tables that s copies into a younger table.
-func (r *Rebuilds) originals(s *Statement) (tables []*table) {
-	target := r.tables[s.target()]
-	if target == nil || target.creation == 0 {
-		return nil
-	}
+// noteCopy records the tables that s copies into a younger table. If it has failed with foreign keys off, they are held,
+// except for a staging table whose copy would fail in SQLite too.
+func (r *Rebuilds) noteCopy(s *Statement, err error, keysOff bool) {
 	for _, name := range s.sources() {
-		if t := r.table(name); t.creation < target.creation {
-			tables = append(tables, t)
+		switch t, target := r.table(name), r.table(s.target()); {
+		case t.creation >= target.creation:
+		case err == nil:
+			t.copy, t.held, target.isCopy = s.target(), false, true
+		default:
+			t.copy, t.held = "", r.HoldsAll || keysOff && (IsKeyError(err) || !t.scratch)
 		}
-	}
-	return tables
-}
-
-// Hold makes CheckDrops protect the tables that s has failed to copy. It must be called after Note.
-func (r *Rebuilds) Hold(s *Statement) {
-	for _, t := range r.originals(s) {
-		t.held = true
 	}
 }
 
 // CheckDrops refuses a request that drops a held table, unless the request reads that table itself. It refuses only
-// once for each call of Hold.
+// once for each failed copy.
 func (r *Rebuilds) CheckDrops(request []Statement) error {
 	for _, s := range request {
 		if !s.DropsTable() {
@@ -112,8 +94,7 @@ func (r *Rebuilds) CheckDrops(request []Statement) error {
 		reads := func(s Statement) bool { return slices.Contains(s.sources(), name) }
 		if t := r.table(name); t.held && !slices.ContainsFunc(request, reads) {
 			t.held = false
-			return fmt.Errorf("%s was not run, because copying the table's rows has failed: "+
-				"copy them first, or repeat the statement to discard them", s.SQL)
+			return fmt.Errorf(NotCopied, s.SQL)
 		}
 	}
 	return nil
@@ -121,20 +102,34 @@ func (r *Rebuilds) CheckDrops(request []Statement) error {
 
 // IsSetAside reports whether other tables refer to the named one only because legacy_alter_table was refused. Such a
 // table must be dropped with foreign keys off.
-func (r *Rebuilds) IsSetAside(name string) bool { return r.table(strings.ToUpper(name)).setAside }
+func (r *Rebuilds) IsSetAside(name string) bool { return r.table(fold(name)).setAside }
+
+// NotCopied is the format of the message with which the drop of a table is refused after its copy has failed.
+const NotCopied = "%s was not run, because copying the table's rows has failed: copy them first, or repeat the statement to discard them"
+
+// Remedy explains the refusal of a drop that would leave orphans.
+const Remedy = "to rebuild the table, run PRAGMA foreign_keys=OFF, create its replacement and fill it with " +
+	"INSERT ... SELECT, or use one transaction; to drop it for good, first drop or delete what refers to it"
+
+// NeedsRemedy reports whether a request that drops a table has failed because of foreign keys.
+func NeedsRemedy(request []Statement, err error) bool {
+	return IsKeyError(err) && slices.ContainsFunc(request, func(s Statement) bool { return s.DropsTable() })
+}
 
 // Excuses reports whether a request that has failed with err, outside a transaction and with foreign keys off, is a
 // step of a rebuild that must be repeated without the check of foreign keys.
-func (r *Rebuilds) Excuses(request []Statement, err error) bool {
+func (r *Rebuilds) Excuses(request []Statement, err error, hasRow func(query string) bool) bool {
 	if !IsKeyError(err) || len(request) != 1 {
 		return false
 	}
 	s := &request[0]
-	if s.DropsTable() {
-		return r.isReplaced(s)
+	if !s.DropsTable() { // The keys that refer to the replacement are invalid until it has its unique indexes.
+		return s.Word(0) == "CREATE" || s.Word(0) == "DROP" || s.renamesTable()
 	}
-	// The keys that refer to the replacement are invalid until it has its unique indexes.
-	return r.dropped && (s.Word(0) == "ALTER" || s.Word(0) == "CREATE")
+	// A copy that has the table's former name is no replacement, because the references have followed the rename.
+	name := s.tableAfter("TABLE")
+	t := r.table(name)
+	return r.table(t.copy).isCopy && t.copy != t.formerName && !t.setAside && hasRow(FilledQuery(name, t.copy))
 }
 
 // IsKeyError reports whether err comes from a check of foreign keys.
@@ -143,15 +138,20 @@ func IsKeyError(err error) bool {
 		strings.Contains(err.Error(), "foreign key mismatch"))
 }
 
-// isReplaced reports whether a copy can take the place of the table that a DROP TABLE names. A copy that has the table's
-// former name cannot, because the references have followed the rename.
-func (r *Rebuilds) isReplaced(drop *Statement) bool {
-	t := r.table(drop.tableAfter("TABLE"))
-	return r.table(t.copy).isCopy && t.copy != t.formerName && !t.setAside
+// FilledQuery returns a query that has a row if the copy of a table has rows, or needs none.
+func FilledQuery(table, copied string) string {
+	return fmt.Sprintf("SELECT 'yes' WHERE EXISTS (SELECT 1 FROM %s) <= EXISTS (SELECT 1 FROM %s)", Quote(table), Quote(copied))
 }
+
+// Quote returns a string literal, which SQLite also accepts as the name of a table.
+func Quote(name string) string { return "'" + strings.ReplaceAll(name, "'", "''") + "'" }
 
 // DropsTable reports whether s is a DROP TABLE.
 func (s *Statement) DropsTable() bool { return s.Word(0) == "DROP" && s.Word(1) == "TABLE" }
+
+func (s *Statement) renamesTable() bool {
+	return s.Word(0) == "ALTER" && s.Word(len(s.Tokens)-3) == "RENAME" && s.Word(len(s.Tokens)-2) == "TO"
+}
 
 func (s *Statement) createsTable() bool {
 	return s.Word(0) == "CREATE" && (s.Word(1) == "TABLE" || s.Word(2) == "TABLE")
@@ -165,10 +165,10 @@ func (s *Statement) target() string {
 	return s.tableAfter("INTO")
 }
 
-// sources returns the names that follow FROM.
+// sources returns the names that follow FROM or JOIN.
 func (s *Statement) sources() (names []string) {
 	for i, t := range s.Tokens {
-		if strings.EqualFold(t.Text, "FROM") {
+		if strings.EqualFold(t.Text, "FROM") || strings.EqualFold(t.Text, "JOIN") {
 			names = append(names, s.tableAt(i+1))
 		}
 	}

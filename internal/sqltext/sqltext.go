@@ -8,6 +8,7 @@
 package sqltext
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -94,8 +95,21 @@ func (s *Statement) Word(i int) string {
 	return strings.ToUpper(s.Tokens[i].Text)
 }
 
-// name returns s.Word(i) with its quotes removed.
-func (s *Statement) name(i int) string { return strings.Trim(s.Word(i), "\"'`[]") }
+// name returns token i without its quotes. Only ASCII letters are changed to upper case, as SQLite folds no others.
+func (s *Statement) name(i int) string {
+	if s.Word(i) == "" {
+		return ""
+	}
+	text := s.Tokens[i].Text
+	if end := len(text) - 1; end > 0 && strings.Contains("\"'`[", text[:1]) {
+		text = strings.ReplaceAll(text[1:end], text[end:]+text[end:], text[end:])
+	}
+	return fold(text)
+}
+
+func fold(name string) string { return lowerCase.ReplaceAllStringFunc(name, strings.ToUpper) }
+
+var lowerCase = regexp.MustCompile("[a-z]+")
 
 // inTrigger reports whether s is a CREATE TRIGGER that still lacks its "; END".
 func (s *Statement) inTrigger() bool {

@@ -176,10 +176,7 @@ func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 			last, err = c.exec(ctx, all[:n])
 		}
 		for i := range n {
-			c.rebuilds.Note(&all[i].Statement, err == nil)
-			if c.keys.off && sqltext.IsKeyError(err) { // SQLite would have run the statement.
-				c.rebuilds.Hold(&all[i].Statement)
-			}
+			c.rebuilds.Note(&all[i].Statement, err, c.keys.off)
 		}
 		if err != nil {
 			return nil, err
@@ -268,9 +265,6 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 
 // send sends request, which consists of batch and its pragmas, under the rules for a table that is being rebuilt.
 func (c *conn) send(ctx context.Context, batch []statement, request []client.Statement) ([]client.Result, error) {
-	if !c.keys.off {
-		return c.runner().ExecAll(ctx, request...)
-	}
 	texts := make([]sqltext.Statement, len(batch))
 	for i := range batch {
 		texts[i] = batch[i].Statement
@@ -279,9 +273,16 @@ func (c *conn) send(ctx context.Context, batch []statement, request []client.Sta
 		return nil, refuse(err.Error())
 	}
 	results, err := c.runner().ExecAll(ctx, request...)
-	if c.tx == nil && c.rebuilds.Excuses(texts, err) {
+	hasRow := func(query string) bool {
+		rows, err := c.caller.Query(ctx, query)
+		return err == nil && len(rows.Rows) > 0
+	}
+	if c.tx == nil && c.keys.off && c.rebuilds.Excuses(texts, err, hasRow) {
 		request[0] = keysUnchecked // It takes the place of keysOff.
 		return c.caller.ExecAll(ctx, request...)
+	}
+	if refused, ok := errors.AsType[*client.Error](err); ok && sqltext.NeedsRemedy(texts, err) {
+		refused.Message += ": " + sqltext.Remedy
 	}
 	return results, err
 }

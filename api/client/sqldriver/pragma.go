@@ -105,9 +105,6 @@ func (c *conn) set(s *statement) *rows {
 	case name == "foreign_keys" && !set:
 		return flag(!c.keys.off)
 	case name == "foreign_keys" && c.tx == nil: // SQLite ignores this pragma within a transaction.
-		if !on && !c.keys.off {
-			c.rebuilds.KeysTurnedOff()
-		}
 		c.keys.off = !on
 	case name == "defer_foreign_keys" && !set:
 		return flag(c.keys.deferred)

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
@@ -81,10 +82,17 @@ func (s *Session) runConnected(ctx context.Context, text string) (err error) {
 	default:
 		err = s.runSQL(ctx, text, nil)
 	}
-	if s.tx == nil && (s.conn.keysOff || s.conn.overridden) && s.rebuilds.Excuses(request, err) {
+	hasRow := func(query string) bool {
+		rows, err := s.Query(ctx, query)
+		return err == nil && len(rows.Rows) > 0
+	}
+	if s.tx == nil && (s.conn.keysOff || s.conn.overridden) && s.rebuilds.Excuses(request, err, hasRow) {
 		err = s.runSQL(ctx, foreignKeysUnchecked+";\n"+text, nil)
 	}
-	s.note(request, err == nil)
+	s.note(request, err)
+	if sqltext.NeedsRemedy(request, err) {
+		return fmt.Errorf("%w: %s", err, sqltext.Remedy)
+	}
 	return err
 }
 
@@ -108,24 +116,19 @@ func (s *Session) guardDrops(statements []string) (guarded []string) {
 
 // note records what a request means for later ones. A request that has failed can turn foreign keys off but not on,
 // because SQLite might have stopped between the two pragmas.
-func (s *Session) note(request []sqltext.Statement, ok bool) {
-	c := s.conn
+func (s *Session) note(request []sqltext.Statement, err error) {
+	c, ok := s.conn, err == nil
 	wereOn := !c.keysOff
+	s.rebuilds.HoldsAll = true
 	for _, statement := range request {
 		c = c.after(statement.SQL)
-		if c.keysOff && !s.conn.keysOff {
-			s.rebuilds.KeysTurnedOff()
-		}
 		if ok || c.keysOff {
 			s.conn.keysOff = c.keysOff
 		}
 		if ok || c.overridden {
 			s.conn.overridden = c.overridden
 		}
-		s.rebuilds.Note(&statement, ok)
-		if !ok {
-			s.rebuilds.Hold(&statement)
-		}
+		s.rebuilds.Note(&statement, err, c.keysOff)
 	}
 	// A dump turns foreign keys off for its own transaction, and never on again. Later deletions should still cascade.
 	if ok && wereOn && c.keysOff && classOf(request[len(request)-1].SQL).Verb == syntax.VerbCommit {

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from typing import Dict, List, Optional, Set
+from collections import defaultdict
+from dataclasses import dataclass
+from typing import Callable, Dict, List, Optional
 
 from ..errors import Error
 from .parse import Statement, all_tokens, unquote
@@ -14,77 +16,64 @@ _ALEMBIC_PREFIX = "_ALEMBIC_TMP_"
 
 _KEY_ERROR = re.compile("FOREIGN KEY constraint failed|foreign key mismatch")
 
+_FILLED = 'SELECT 1 WHERE EXISTS (SELECT 1 FROM "{}") <= EXISTS (SELECT 1 FROM "{}")'
+_REMEDY = (
+    "to rebuild the table, run PRAGMA foreign_keys=OFF, create its replacement and fill it with "
+    "INSERT ... SELECT, or use one transaction; to drop it for good, first drop or delete what "
+    "refers to it"
+)
+
+
+@dataclass
+class _Table:
+    """What a connection has done to a table."""
+
+    creation: int = 0  # the number of its CREATE TABLE
+    copy: str = ""  # the younger table that has received its rows
+    former_name: str = ""  # its name before it was renamed, unless it is a copy
+    is_copy: bool = False  # It has received an older table's rows.
+    scratch: bool = False  # It was created with keys off, and is no copy of a table that is gone.
+    held: bool = False  # Its next drop is refused.
+    set_aside: bool = False  # It got its name while the program asked for legacy_alter_table.
+
 
 class Rebuilds:
-    """Follows the writes of one connection. All names of tables are in upper case."""
+    """Follows the writes of one connection."""
 
-    def __init__(self) -> None:
+    def __init__(self, has_row: Callable[[str], bool]) -> None:
         self.legacy = False  #: whether the program has asked for legacy_alter_table
+        self._has_row = has_row
         self._creations = 0
-        self._order: Dict[str, int] = {}  # the number of each table's CREATE TABLE
-        self._copies: Dict[str, str] = {}  # the younger table that has received each table's rows
-        self._filled: Set[str] = set()  # the tables that have received an older table's rows
-        self._former_names: Dict[str, str] = {}  # of the renamed tables that are not such copies
-        self._held: Set[str] = set()  # the tables whose next drop is refused
-        self._set_aside: Set[str] = set()  # the names that tables got while `legacy` was set
-        self._dropped = False  # A replaced table has been dropped since the keys were turned off.
-
-    def keys_turned_off(self) -> None:
-        self._dropped = False
+        self._tables: Dict[str, _Table] = defaultdict(_Table)
 
     def note(self, sql: str, error: Optional[str], keys_off: bool) -> None:
         """Record a write that the connection has sent, and the message of its error."""
-        sql = sql.upper()
-        if "TABLE" not in sql and not (self._order and "FROM" in sql):
+        upper = sql.upper()
+        if "TABLE" not in upper and not (self._creations and "FROM" in upper):
             return
-        ok = error is None
-        hold = keys_off and bool(_KEY_ERROR.search(error or ""))  # SQLite would have run it.
-        words = all_tokens(sql)
-        table = _name_after("TABLE", words)
-        if words[0] == "CREATE" and "TABLE" in words[:3]:
+        ok, words = error is None, _words(sql)
+        creates = words[0] == "CREATE" and "TABLE" in words[:3]
+        name = _name_after("TABLE" if creates or words[1:2] == ["TABLE"] else "INTO", words)
+        table = self._tables[name]
+        if creates:
             self._creations += 1
-            self._order[table] = self._creations
-            self._note_copy(words, table, ok, hold)
+            table.creation, table.scratch = self._creations, keys_off and ok
+        for start in (i + 1 for i, word in enumerate(words) if word in ("FROM", "JOIN")):
+            original = self._tables[_name_at(start, words)]
+            if name and original.creation < table.creation:
+                needed = not original.scratch or bool(_KEY_ERROR.search(error or ""))
+                original.copy, original.held = name if ok else "", not ok and keys_off and needed
+                table.is_copy |= ok
+        if ok and _renames(words):
+            former = "" if self._tables.pop(name).is_copy else name
+            self._tables[unquote(words[-1])] = _Table(former_name=former, set_aside=self.legacy)
         elif ok and words[:2] == ["DROP", "TABLE"]:
-            self._dropped |= self._is_replaced(table)
-            self._forget(table)
-        elif ok and words[0] == "ALTER" and words[-3:-1] == ["RENAME", "TO"]:
-            self._note_rename(table, unquote(words[-1]))
-        else:
-            self._note_copy(words, _name_after("INTO", words), ok, hold)
-
-    def _note_rename(self, old: str, new: str) -> None:
-        if old not in self._filled:
-            self._former_names[new] = old
-        if self.legacy:
-            self._set_aside.add(new)
-        self._forget(old)
-
-    def _note_copy(self, words: List[str], target: str, ok: bool, hold: bool) -> None:
-        for source in (_name_at(i + 1, words) for i, word in enumerate(words) if word == "FROM"):
-            if self._order.get(source, 0) >= self._order.get(target, 0):
-                continue
-            if ok:
-                self._copies[source] = target
-                self._filled.add(target)
-                self._held.discard(source)
-            else:
-                self._copies.pop(source, None)
-            if hold:
-                self._held.add(source)
-
-    def _forget(self, table: str) -> None:
-        self._order.pop(table, None)
-        self._copies.pop(table, None)
-        self._former_names.pop(table, None)
-        self._filled.discard(table)
-        self._held.discard(table)
-        self._set_aside.discard(table)
+            self._tables[self._tables.pop(name).copy].scratch = False
 
     def check_drop(self, drop: Statement) -> None:
-        """Refuse, once for each failure, to drop a table whose copy a foreign key has prevented."""
-        if _table(drop) in self._held:
-            self._held.remove(_table(drop))
+        """Refuse, once for each failure, to drop a table whose copy has failed."""
+        if self._tables[_table(drop)].held:
+            self._tables[_table(drop)].held = False
             raise sqlite3.OperationalError(
                 f"{drop.sql} was not run, because copying the table's rows has failed: "
                 "copy them first, or repeat the statement to discard them"
@@ -92,29 +81,39 @@ class Rebuilds:
 
     def is_set_aside(self, drop: Statement) -> bool:
         """Report whether others refer to the table only because legacy_alter_table was refused."""
-        return _table(drop) in self._set_aside
+        return self._tables[_table(drop)].set_aside
 
-    def excuses(self, statement: Statement, error: Error, keys_off: bool) -> bool:
-        """Report whether a refused statement must be repeated without the check of foreign keys."""
+    def excuses(self, statement: Statement, error: Error, keys_on: Optional[bool]) -> bool:
+        """Report whether to repeat a refused statement unchecked, or add the remedy to `error`."""
         if not _KEY_ERROR.search(str(error)):
             return False
         if not statement.drops_table:
             # The keys that refer to the replacement are invalid until it has its unique indexes.
-            return keys_off and self._dropped and statement.verb in ("ALTER", "CREATE")
-        if keys_off:
-            return self._is_replaced(_table(statement))
-        return self._copies.get(_table(statement), "").startswith(_ALEMBIC_PREFIX)
+            changes_no_row = statement.verb in ("CREATE", "DROP") or _renames(_words(statement.sql))
+            return keys_on is False and changes_no_row
+        name = _table(statement)
+        table = self._tables[name]
+        # The references follow a rename, so they would miss a copy that has the former name.
+        copied = self._tables[table.copy].is_copy and table.copy != table.former_name
+        keys_off = keys_on is False or keys_on is None and table.copy.startswith(_ALEMBIC_PREFIX)
+        if keys_off and copied and not table.set_aside:
+            if self._has_row(_FILLED.format(*(n.replace('"', '""') for n in (name, table.copy)))):
+                return True
+        error.message += f": {_REMEDY}"
+        return False
 
-    def _is_replaced(self, table: str) -> bool:
-        """Report whether a copy can take the place of a table."""
-        copy = self._copies.get(table)
-        if copy == self._former_names.get(table) or table in self._set_aside:
-            return False  # The references have followed the rename, so they would miss the copy.
-        return copy in self._filled
+
+def _words(sql: str) -> List[str]:
+    """Return the tokens with their ASCII letters in upper case. SQLite folds no other letters."""
+    return all_tokens(re.sub("[a-z]+", lambda letters: letters[0].upper(), sql))
+
+
+def _renames(words: List[str]) -> bool:
+    return words[0] == "ALTER" and words[-3:-1] == ["RENAME", "TO"]
 
 
 def _table(drop: Statement) -> str:
-    return _name_after("TABLE", list(drop.head))
+    return _name_after("TABLE", _words(drop.sql))
 
 
 def _name_after(keyword: str, words: List[str]) -> str:

@@ -37,7 +37,7 @@ class Session:
         self._savepoints: List[str] = []
         self._foreign_keys: Optional[bool] = None  # None until the program sets the pragma
         self._defer_foreign_keys = False
-        self._rebuilds = Rebuilds()
+        self._rebuilds = Rebuilds(self._has_row)
 
     # Transactions
 
@@ -206,22 +206,23 @@ class Session:
         Programs for sqlite3 expect foreign keys to be off by default, and rebuild a table by
         dropping it. That must not cascade to the rows that refer to it.
         """
-        keys_off = self._foreign_keys is False
         guarded = False
         if statement.drops_table:
             guarded = not self._foreign_keys or self._rebuilds.is_set_aside(statement)
-            if keys_off:
-                self._rebuilds.check_drop(statement)
+            self._rebuilds.check_drop(statement)
         try:
             return self._write(body, guarded)
         except Error as error:
-            if self.transaction or self._foreign_keys:
-                raise
-            if not self._rebuilds.excuses(statement, error, keys_off):
+            if self.transaction or not self._rebuilds.excuses(statement, error, self._foreign_keys):
                 raise
         with self._atomically() as transaction:
             transaction.execute({"sql": "PRAGMA foreign_keys=UNCHECKED"})
             return transaction.execute(body)
+
+    def _has_row(self, query: str) -> bool:
+        with suppress(InvalidRequest):
+            return bool(self._runner.run(self._statements.query({"sql": query}))["rows"])
+        return False
 
     def _write(self, body: Body, guarded: bool = False) -> Body:
         """Send a write under the pragmas of the connection, or if guarded, without foreign keys."""
@@ -275,8 +276,6 @@ class Session:
         if self.transaction:
             return  # SQLite ignores this pragma within a transaction.
         was_off = self._foreign_keys is False
-        if not on and not was_off:
-            self._rebuilds.keys_turned_off()
         # Without autocommit, sqlite3 is always in a transaction, so its drops still do not cascade.
         self._foreign_keys = None if on and was_off and not self.autocommit else on
 
