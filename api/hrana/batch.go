@@ -120,7 +120,7 @@ func (b *batchRun) holds(ctx context.Context, c *condition) bool {
 
 // step runs step i, together with any following steps that can be grouped with it.
 func (b *batchRun) step(ctx context.Context, i int) error {
-	st, err := b.s.prepare(ctx, b.steps[i].Stmt)
+	st, err := b.s.admit(ctx, b.steps[i].Stmt)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error
 	if err != nil {
 		return true, err
 	}
-	if len(group) == 1 || next == nil || next.Verb != syntax.VerbCommit {
+	if len(group) == 1 || b.s.Requests&defersKeys != 0 || next == nil || next.Verb != syntax.VerbCommit {
 		return false, nil
 	}
 	results, err := b.s.write(ctx, group[1:]...)
@@ -225,7 +225,7 @@ func (b *batchRun) gather(
 			break
 		}
 		st, err := b.s.prepare(ctx, b.steps[j].Stmt)
-		if err != nil {
+		if err != nil || b.s.isHeld(st) {
 			break
 		}
 		if st.Verb != syntax.VerbWrite {

@@ -31,7 +31,7 @@ const (
 // Nodes refuse a baton with an unknown member, so an added member would break streams during an upgrade.
 type state struct {
 	// Requests counts the requests of the stream, so that the encoded state (the baton) differs from one
-	// response to the next. Its upper half holds the stream's id.
+	// response to the next. Its upper half holds the stream's id, and its lower half also the bit defersKeys.
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
@@ -41,6 +41,9 @@ type state struct {
 	CountersLost *bool       `json:"counters_lost,omitzero"`
 	Tx           transaction `json:"tx,omitzero"`
 }
+
+// defersKeys is set in Requests while PRAGMA defer_foreign_keys waits for the stream's next transaction.
+const defersKeys = 1 << 31
 
 // id returns the number by which a reminder knows the stream, or 0 if the stream has none.
 func (st *state) id() uint32 { return uint32(st.Requests >> 32) }
@@ -73,9 +76,9 @@ type transaction struct {
 var errBaton = fault.New(fault.InvalidArgument,
 	"the baton is not valid on this server: send the baton of the last response, or null for a new stream")
 
-// resume restores the stream that baton describes. It returns a new stream if baton is empty.
-func (c Client) resume(baton string) (*stream, error) {
-	s := &stream{db: database{Client: c}, room: maxResponseBytes}
+// resume restores the stream that baton describes, for the request body. It returns a new stream if baton is empty.
+func (c Client) resume(baton string, body []byte) (*stream, error) {
+	s := &stream{db: database{Client: c}, room: maxResponseBytes, body: body}
 	if baton != "" && s.decode(baton) != nil {
 		return nil, errBaton
 	}

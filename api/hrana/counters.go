@@ -1,6 +1,7 @@
 package hrana
 
 import (
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -40,6 +41,19 @@ func (st *state) noteCounters(set syntax.Counters) {
 	default:
 		st.CountersLost = nil
 	}
+}
+
+// insertedRowID returns the last rowid for the result of a write, or nil if the write has inserted no row. Clients then keep
+// the rowid of an earlier insert, as SQLite does.
+func insertedRowID(st *statement, done *record.SQLResult) *int64 {
+	if st.Sets&syntax.LastInsertRowID == 0 {
+		return nil
+	}
+	// A zero is a rowid only if the statement has certainly inserted a row. An upsert may have updated the row instead.
+	if done.LastInsertID == 0 && (done.RowsAffected == 0 || syntax.HasToken(string(st.SQL), "CONFLICT")) {
+		return nil
+	}
+	return &done.LastInsertID
 }
 
 // checkCounters returns the counters that are set after the statements have run in one transaction. It fails if one of

@@ -85,3 +85,24 @@ func TestBatonMarksLostCounters(t *testing.T) {
 		}
 	}
 }
+
+func TestRowIDOfResult(t *testing.T) {
+	c := connect(t)
+	for _, test := range []struct{ sql, want string }{
+		{"INSERT INTO t VALUES (7, 'a')", `"7"`},
+		{"UPDATE t SET v = 'b'", "null"},
+		{"INSERT OR IGNORE INTO t VALUES (7, 'c')", "null"},
+		{"INSERT INTO t VALUES (7, 'c') ON CONFLICT DO UPDATE SET v = 'c'", "null"},
+		{"INSERT INTO t VALUES (8, 'd') ON CONFLICT DO UPDATE SET v = 'd'", `"8"`},
+		{"WITH a AS (SELECT 0) REPLACE INTO t SELECT *, 'e' FROM a", `"0"`},
+		{"CREATE TABLE u (a)", "null"},
+		{"BEGIN", "null"},
+		{"INSERT INTO t VALUES (9, 'f')", `"9"`},
+		{"DELETE FROM t", "null"},
+	} {
+		result := string(c.send(execute(test.sql))[0].Response.Result)
+		if !strings.Contains(result, `"last_insert_rowid":`+test.want) {
+			t.Errorf("%s: got %s, want the rowid %s", test.sql, result, test.want)
+		}
+	}
+}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // PRAGMA foreign_keys=OFF affects all writes of its own stream or transaction. On the other streams of its credential,
@@ -35,6 +35,7 @@ func (st *state) keysAreOff() bool { return st.ForeignKeysOff || st.Tx.ForeignKe
 // setForeignKeys runs PRAGMA foreign_keys with a value. SQLite ignores this pragma inside a transaction, but migration
 // tools send it there, so it holds until the end of the transaction unless the stream has turned foreign keys off.
 func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
+	s.sentOn, s.sentOff = st.On, s.sentOff || !st.On
 	switch {
 	case s.Tx.ID == "":
 		s.ForeignKeysOff = !st.On
@@ -85,9 +86,15 @@ func (s *stream) remember(ctx context.Context) error {
 func (s *stream) forget(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxReminderWait)
 	defer cancel()
-	if s.memory.load(ctx, &s.db) == nil {
-		s.memory.turnOn(s.id(), s.Tx.ID != "")
+	if s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
+		return
 	}
+	awaitsDrop := len(s.memory.current.Copies) > 0
+	if awaitsDrop { // The copy may have been rolled back, or dropped by other means.
+		now, err := s.db.schema(ctx, s.Tx.ID)
+		awaitsDrop = err != nil || s.memory.edit().awaitsDrop(now)
+	}
+	s.memory.turnOn(s.id(), s.Tx.ID != "", awaitsDrop)
 }
 
 // saveReminder is called at the end of a request. If it fails, the whole request must fail, because a client that took
@@ -128,16 +135,10 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 // that makes its children's keys valid, so the check of foreign keys does not stop the steps that change no rows.
 func (s *stream) execWithKeysOff(ctx context.Context, statements []record.SQLStatement) ([]record.SQLResult, error) {
 	results, err := s.execAfter(ctx, foreignKeysOff, statements...)
-	if failsKeyCheck(err) && !slices.ContainsFunc(statements, mayChangeRows) {
+	if sqltext.IsKeyError(err) && !slices.ContainsFunc(statements, mayChangeRows) {
 		return s.execAfter(ctx, foreignKeysUnchecked, statements...)
 	}
 	return results, err
-}
-
-// failsKeyCheck reports whether err refuses orphans or an invalid foreign key. SQLite has no code for the latter.
-func failsKeyCheck(err error) bool {
-	f, refused := refusal(err)
-	return refused && (f.SQLiteCode == violation || strings.HasPrefix(f.Message, "foreign key mismatch"))
 }
 
 // mayChangeRows reports whether st may change the rows of an existing table.
@@ -169,7 +170,7 @@ func (s *stream) runsAlone(st *statement) bool {
 // runsAlone is true must be the only one.
 func (s *stream) execProtected(ctx context.Context, group []*statement) ([]record.SQLResult, error) {
 	switch first := group[0]; {
-	case first.drops == nil || s.memory.current == nil || len(group) > 1:
+	case first.drops == nil || s.memory.current == nil || len(group) > 1 || s.meansCascade(first):
 	case s.Tx.ID == "":
 		return s.dropAndCommit(ctx, first)
 	case !s.keysAreOff():
@@ -211,45 +212,22 @@ func (s *stream) dropAndCommit(ctx context.Context, drop *statement) ([]record.S
 	if err != nil {
 		return nil, err
 	}
-	isReplaced, err := s.isReplaced(ctx, drop, now)
-	if err != nil {
-		return nil, err
-	}
 	isParent := drop.drops.overlaps(now.parents)
 	pragma := foreignKeysOff
-	if isParent && isReplaced {
+	if isParent && s.isReplaced(ctx, drop.drops[0], now) {
 		pragma = foreignKeysUnchecked // The children lack their parent until the new table takes its name.
 	}
 	results, err := s.execAfter(ctx, pragma, drop.SQLStatement)
 	switch f, refused := refusal(err); {
 	case refused && f.SQLiteCode == violation:
 		advised := *f
-		advised.Message += ": after PRAGMA foreign_keys=OFF, create a table's replacement and fill it with INSERT ... SELECT " +
-			"before you drop it; to drop it for good, first drop or delete what refers to it"
+		advised.Message += ": this credential has sent PRAGMA foreign_keys=OFF; " + sqltext.Remedy
 		return nil, &advised
 	case refused && !isParent:
 		// The check of all foreign keys may have failed for reasons that do not concern this table.
-		return s.dropUnlessParent(ctx, drop, err)
+		return s.execAfter(ctx, foreignKeysUnchecked, drop.SQLStatement)
 	}
 	return results, err
-}
-
-// dropUnlessParent runs a drop with foreign keys on, or returns refusal if another table refers to the dropped one. It
-// holds the write lock from that check to the drop.
-func (s *stream) dropUnlessParent(ctx context.Context, drop *statement, refusal error) ([]record.SQLResult, error) {
-	if err := s.begin(ctx, record.SQLImmediate); err != nil {
-		return nil, err
-	}
-	defer s.abandon(ctx)
-	now, err := s.db.schema(ctx, s.Tx.ID)
-	if err != nil || drop.drops.overlaps(now.parents) {
-		return nil, cmp.Or(err, refusal)
-	}
-	results, err := s.db.exec(ctx, s.Tx.ID, drop.SQLStatement)
-	if err != nil {
-		return nil, err
-	}
-	return results, s.commit(ctx)
 }
 
 // endsWithinRebuild reports whether group drops a table, and does not go on to rename another table to its name.

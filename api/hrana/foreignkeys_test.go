@@ -137,7 +137,9 @@ func TestDropAfterPragma(t *testing.T) {
 		"for good":       {off, drop, violation, "1"},
 		"odd text":       {off, "; /**/ drop table if exists 't'", violation, "1"},
 		"early ON":       {off + on, drop, violation, "1"},
-		"early table":    {create + off, drop, violation, "1"},
+		"early table":    {create + off, drop, "", "1"},
+		"early backup":   {"CREATE TABLE new AS SELECT * FROM t;" + off, drop, violation, "1"},
+		"early part":     {create + "DELETE FROM new;" + off, drop, violation, "1"},
 		"no new table":   {off + "CREATE TABLE IF NOT EXISTS t (a)", drop, violation, "1"},
 		"next pragma":    {off + rebuild + off + on, drop, violation, "1"},
 		"other rebuild":  {off + notes + on, drop, violation, "1"},
@@ -147,7 +149,7 @@ func TestDropAfterPragma(t *testing.T) {
 		"older target":   {off + aside + "INSERT INTO notes SELECT id FROM old; ALTER TABLE old RENAME TO t", drop, violation, "1"},
 		"no references":  {off + "UPDATE child SET id = NULL", drop, "", "0"},
 		"renamed":        {off + aside, "DROP TABLE old", violation, "1"},
-		"renamed first":  {off + aside + "CREATE TABLE t AS SELECT * FROM old", "DROP TABLE old", "", "1"},
+		"renamed first":  {off + aside + "CREATE TABLE t AS SELECT * FROM old", "DROP TABLE old", violation, "1"},
 		"missing":        {off, "DROP TABLE absent", "SQLITE_ERROR", "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -184,7 +186,7 @@ func TestStreamRevokesItsPragma(t *testing.T) {
 // TestConcurrentPragmasHaveNoOwner lets a migration send the pragma while another stream's request is doing so too.
 func TestConcurrentPragmasHaveNoOwner(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")
-	other, _ := c.resume("")
+	other, _ := c.resume("", nil)
 	if err := other.remember(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +210,7 @@ func TestDropAfterFailedCopy(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")
 	c.apart(off + "CREATE TABLE new (id INTEGER PRIMARY KEY, v REFERENCES t)")
 	c.another().want("INSERT INTO new SELECT id, 7 FROM t", violation)
-	c.another().want(drop, violation)
+	c.another().want(drop, "SQLITE_ERROR")
 	c.apart(off)
 	c.another().want(drop, violation)
 	c.apart("INSERT INTO new SELECT * FROM t;" + drop + rename)
@@ -310,4 +312,95 @@ func TestPragmaThatIsNotRemembered(t *testing.T) {
 	if _, err := c.Pipeline(t.Context(), body); err == nil || !strings.Contains(err.Error(), "cannot remember") {
 		t.Errorf("the request has the error %v", err)
 	}
+}
+
+// TestOnWaitsForCopiedTable checks which ON ends the reminder.
+func TestOnWaitsForCopiedTable(t *testing.T) {
+	shared := connect(t)
+	for name, test := range map[string]struct {
+		before, request string
+		remains         bool
+	}{
+		"after the drop":   {off + rebuild, on, false},
+		"next copy":        {off + rebuild + create, on, true},
+		"discarded copy":   {off + rebuild + create + "DROP TABLE new", on, false},
+		"copy in request":  {on, off + create + on, true},
+		"undone copy":      {on, off + "BEGIN;" + create + "ROLLBACK;" + on, false},
+		"load":             {on, off + "INSERT INTO child SELECT id FROM t;" + on, false},
+		"empty pair":       {off + rebuild, off + "BEGIN; COMMIT;" + on, true},
+		"empty pair alone": {on, off + on, false},
+		"another program":  {off + create, off + notes + on, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := shared.family(t, "CASCADE")
+			c.apart(test.before)
+			c.send(sequence(test.request), object{"type": "close"})
+			c.wantRemembered(test.remains)
+		})
+	}
+}
+
+// TestDropThatMeansCascade sends the copy and the drop of a parent after another stream has sent the pragma.
+func TestDropThatMeansCascade(t *testing.T) {
+	const archive = "CREATE TABLE old AS SELECT * FROM t;"
+	store := object{"type": "store_sql", "sql_id": 1, "sql": rename}
+	shared := connect(t)
+	for name, test := range map[string]struct {
+		earlier, requests []any
+		children          string
+	}{
+		"sequence":      {nil, []any{sequence(on + archive + drop)}, "0"},
+		"pipeline":      {nil, []any{execute(on), execute(archive), execute(drop)}, "0"},
+		"batch":         {nil, []any{execute(on), object{"type": "batch", "batch": object{"steps": atomic(archive, drop)}}}, "0"},
+		"no ON":         {nil, []any{sequence(archive + drop)}, "1"},
+		"late ON":       {nil, []any{sequence(archive + drop + on)}, "1"},
+		"no copy":       {nil, []any{sequence(on + drop)}, "1"},
+		"earlier copy":  {[]any{execute(archive)}, []any{sequence(on + drop)}, "1"},
+		"earlier ON":    {[]any{execute(on)}, []any{sequence(archive + drop)}, "1"},
+		"earlier OFF":   {[]any{execute(off)}, []any{sequence(on + archive + drop)}, "1"},
+		"own OFF":       {nil, []any{sequence(off + on + archive + drop), object{"type": "close"}}, "1"},
+		"rename":        {nil, []any{sequence(on + create + drop), execute(rename)}, "1"},
+		"stored rename": {[]any{store}, []any{sequence(on + create + drop), object{"type": "sequence", "sql_id": 1}}, "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := shared.family(t, "CASCADE")
+			c.apart(off)
+			if test.earlier != nil {
+				c.send(test.earlier...)
+			}
+			c.send(test.requests...)
+			c.another().want(children, test.children)
+		})
+	}
+}
+
+// TestConcurrentRequestsKeepCopy lets a migration copy a table while another program's request holds the reminder.
+func TestConcurrentRequestsKeepCopy(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	c.apart(off + notes)
+	other, _ := c.resume("", nil)
+	if err := other.sequence(t.Context(), text{SQL: new(off + "CREATE TABLE old AS SELECT * FROM notes")}); err != nil {
+		t.Fatal(err)
+	}
+	c.apart(create)
+	if err := other.saveReminder(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.apart("DROP TABLE old; CREATE TABLE last (a);" + drop + rename)
+	c.want(children, "1")
+}
+
+// TestPragmaOutlivesConcurrentOn ends a reminder while a request with the pragma holds it.
+func TestPragmaOutlivesConcurrentOn(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	c.apart(off + rebuild)
+	other, _ := c.resume("", nil)
+	if err := other.remember(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.apart(on)
+	if err := other.saveReminder(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.wantRemembered(true)
 }

@@ -80,7 +80,7 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 	if err := parse(body, &p); err != nil {
 		return nil, err
 	}
-	s, err := c.resume(p.Baton)
+	s, err := c.resume(p.Baton, body)
 	if err == nil {
 		err = s.countSteps(p.steps())
 	}
@@ -114,7 +114,7 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 	if err := parse(body, &r); err != nil {
 		return nil, err
 	}
-	s, err := c.resume(r.Baton)
+	s, err := c.resume(r.Baton, body)
 	if err == nil {
 		err = s.countSteps(len(r.Batch.Steps))
 	}

@@ -170,8 +170,8 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"requests":[{"type":"batch","batch":{"steps":[{"stmt":{"sql":"RELEASE :a","args":[{"type":"float","value":1e3}],`+
 		`"named_args":[{"name":"a","value":{"type":"blob","base64":"AQ"}}]},"condition":{"type":"and","conds":[{"type":"is_autocommit"}]}}]}}]}`), []byte(`{"n":1}`))
 	f.Fuzz(func(t *testing.T, body, baton []byte) {
-		if s, err := (Client{}).resume(base64.RawURLEncoding.EncodeToString(baton)); err == nil {
-			if _, err := (Client{}).resume(*s.suspend(t.Context()).Baton); err != nil && s.Requests != 0 {
+		if s, err := (Client{}).resume(base64.RawURLEncoding.EncodeToString(baton), nil); err == nil {
+			if _, err := (Client{}).resume(*s.suspend(t.Context()).Baton, nil); err != nil && s.Requests != 0 {
 				t.Fatal(err)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"maps"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -33,9 +34,10 @@ type reminder struct {
 	Lasting bool `json:"lasting"`
 	// Used is true once the reminder has protected the drop of a parent table.
 	Used bool `json:"used"`
-	// Copies maps each table whose rows have been copied to the tables that have received them.
+	// Copies maps each table whose rows have been copied to the tables that have received them. A table that is
+	// mapped to itself awaits its drop too, but its copy is not known to be a replacement.
 	Copies map[uint32]tableSet `json:"copies,omitempty"`
-	// FailedCopies maps each parent whose rows could not be copied to the table that should have received them.
+	// FailedCopies maps each table whose rows could not be copied to the table that should have received them.
 	FailedCopies map[uint32]uint32 `json:"failed_copies,omitempty"`
 }
 
@@ -46,12 +48,21 @@ type memory struct {
 	// fresh is true if this request has sent the pragma and has not revoked it. earlier is the reminder before that.
 	fresh   bool
 	earlier *reminder
+	wrote   bool // true if this request has sent a write since its first pragma
 
 	// The other fields describe the key as the request has found it. stored is nil if there was no key.
 	loaded   bool
 	stored   []byte
 	revision uint64
 	expires  time.Time
+}
+
+// edit replaces the current reminder by a copy that may be modified, and returns the copy.
+func (m *memory) edit() *reminder {
+	next := *m.current
+	next.Copies, next.FailedCopies = maps.Collect(maps.All(next.Copies)), maps.Collect(maps.All(next.FailedCopies))
+	m.current = &next
+	return &next
 }
 
 // turnOff notes PRAGMA foreign_keys=OFF. sender identifies its stream, and is 0 if that stream cannot revoke it later.
@@ -70,22 +81,23 @@ func (m *memory) turnOff(now *schema, sender uint32, inTx bool) {
 		}
 	}
 	if !m.fresh {
-		m.earlier = m.current
+		m.earlier, m.wrote = m.current, false
 	}
 	m.current, m.fresh = next, true
 }
 
 // turnOn notes PRAGMA foreign_keys=ON. It keeps an unused reminder of an earlier request unless sender is its owner,
 // because many applications send this pragma on every connection, also while a migration runs.
-func (m *memory) turnOn(sender uint32, inTx bool) {
-	if m.current == nil || inTx && m.current.Lasting {
+func (m *memory) turnOn(sender uint32, inTx, awaitsDrop bool) {
+	isEmptyPair := m.fresh && !m.wrote
+	if inTx && m.current.Lasting || awaitsDrop && !isEmptyPair {
 		return
 	}
 	if m.fresh && !m.current.Used {
 		m.current = m.earlier
 	}
 	m.fresh = false
-	if r := m.current; r != nil && (r.Used || r.Owner != 0 && r.Owner == sender) {
+	if r := m.current; r != nil && (r.Used && !isEmptyPair || r.Owner != 0 && r.Owner == sender) {
 		m.current = nil
 	}
 }
@@ -133,58 +145,59 @@ func (m *memory) exists(ctx context.Context, d *database) bool {
 }
 
 // save stores what the request has changed. It continues even if ctx has ended, and fails only if a pragma is not
-// remembered. If another change is lost, for example to a concurrent pragma, a drop may be refused, but deletes no row.
+// remembered.
 func (m *memory) save(ctx context.Context, d *database) error {
-	change := m.change(d)
-	if change == nil {
+	if !m.loaded {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DefaultSQLTimeout)
 	defer cancel()
-	err := d.retry(ctx, func() (uint64, error) {
-		res, err := change(ctx)
-		if m.fresh && fault.Is(err, fault.RevisionMismatch) {
-			shared := *m.current
-			shared.Owner = 0 // Another stream has sent the pragma at the same time.
-			m.current, m.stored = &shared, nil
-			change = m.change(d)
-			res, err = change(ctx)
+	err := m.store(ctx, d)
+	for fault.Is(err, fault.RevisionMismatch) && m.current != nil {
+		if err = m.merge(ctx, d); err == nil {
+			err = m.store(ctx, d)
 		}
-		return res.Offset, err
-	})
+	}
 	if m.fresh {
 		return err
 	}
 	return nil
 }
 
-// change returns the write that brings the key up to date, or nil if none is needed. The write may be repeated.
-func (m *memory) change(d *database) func(context.Context) (record.Result, error) {
-	if m.current == nil && m.stored == nil {
-		return nil
+// merge combines the request's reminder with the one that another request has stored meanwhile, so that no copy is lost.
+func (m *memory) merge(ctx context.Context, d *database) error {
+	mine, theirs := m.edit(), memory{}
+	if err := theirs.load(ctx, d); err != nil {
+		return err
 	}
+	m.stored, m.revision, m.expires = theirs.stored, theirs.revision, theirs.expires
+	mine.Owner = 0
+	if r := theirs.current; r != nil {
+		mine.Used = mine.Used && r.Used // A pragma may have begun another migration.
+		maps.Copy(mine.Copies, r.Copies)
+		maps.Copy(mine.FailedCopies, r.FailedCopies)
+	}
+	return nil
+}
+
+// store brings the key up to date, unless another request has changed it.
+func (m *memory) store(ctx context.Context, d *database) error {
 	key, revision := d.reminderKey(), record.Some(m.revision)
-	if m.current == nil {
-		return func(ctx context.Context) (record.Result, error) {
-			return d.Keys.Delete(ctx, record.StateDelete{Key: key, IfRevision: revision}, nil)
-		}
-	}
 	value, _ := json.Marshal(m.current, json.Deterministic(true)) // A reminder can always be encoded.
-	put := record.StatePut{Key: key, Value: value}
-	unchanged := bytes.Equal(put.Value, m.stored)
-	recent := (reminderLife - time.Until(m.expires)).Abs() < renewalPause
-	switch {
-	case unchanged && (recent || !m.fresh):
-		return nil
-	case m.fresh:
+	put := record.StatePut{Key: key, Value: value, IfRevision: revision, KeepTTL: !m.fresh && m.stored != nil}
+	if !put.KeepTTL {
 		put.TTL = record.Some(uint64(reminderLife.Milliseconds()))
-		if m.current.Owner != 0 {
-			put.IfRevision = revision
+	}
+	recent := (reminderLife - time.Until(m.expires)).Abs() < renewalPause
+	if m.current == nil && m.stored == nil || bytes.Equal(value, m.stored) && (recent || !m.fresh) {
+		return nil
+	}
+	return d.retry(ctx, func() (uint64, error) {
+		if m.current == nil {
+			res, err := d.Keys.Delete(ctx, record.StateDelete{Key: key, IfRevision: revision}, nil)
+			return res.Offset, err
 		}
-	default:
-		put.KeepTTL, put.IfRevision = true, revision
-	}
-	return func(ctx context.Context) (record.Result, error) {
-		return d.Keys.Put(ctx, put, nil)
-	}
+		res, err := d.Keys.Put(ctx, put, nil)
+		return res.Offset, err
+	})
 }

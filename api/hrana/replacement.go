@@ -2,91 +2,116 @@ package hrana
 
 import (
 	"context"
+	"fmt"
 	"maps"
-	"strings"
+	"regexp"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
+	"github.com/kissvdb/kissvdb/node"
 )
 
-// isReplaced reports whether another table is ready to take the place of the one that drop names. That table must be
-// younger, and must have received its rows. No table is ready while the target of a failed copy is empty: a pipeline
-// continues after an error, and the nodes refuse some copies that SQLite runs.
-func (s *stream) isReplaced(ctx context.Context, drop *statement, now *schema) (bool, error) {
-	r, table := s.memory.current, drop.drops[0]
-	original := now.index(table)
+// isReplaced reports whether a younger table has received the rows of a table, and is ready to take its place.
+func (s *stream) isReplaced(ctx context.Context, table uint32, now *schema) bool {
+	r, original := s.memory.current, now.index(table)
 	if original < 0 {
-		return false, nil
+		return false
 	}
-	var filled []string
+	ask := func(sql string) string {
+		value, _ := s.db.value(ctx, "", sql) // After a failure, the drop is checked.
+		return string(value.Bytes)
+	}
 	for _, target := range r.Copies[table] {
-		if i := now.index(target); i > original {
-			filled = append(filled, hasRows(now.names[i]))
+		if i := now.index(target); i > original && ask(sqltext.FilledQuery(now.names[original], now.names[i])) != "" {
+			return true
 		}
 	}
-	if filled == nil {
-		return false, nil
-	}
-	ready := "(NOT " + hasRows(now.names[original]) + " OR " + strings.Join(filled, " OR ") + ")"
-	if target, failed := r.FailedCopies[table]; failed && now.tables.has(target) {
-		ready += " AND " + hasRows(now.names[now.index(target)])
-	}
-	value, err := s.db.value(ctx, "", "SELECT "+ready)
-	return value.Int == 1, err
+	// A reminder has not seen what came before its pragma, so the rows themselves must show an earlier copy.
+	last := now.names[len(now.names)-1]
+	isCandidate := r.Tables.has(table) && r.Tables.has(hashName(last)) && !now.parents.has(hashName(last))
+	return isCandidate && ask(ask(fmt.Sprintf(comparison, sqltext.Quote(now.names[original]), sqltext.Quote(last)))) != ""
 }
 
-// hasRows returns an expression that is true unless the named table is empty.
-func hasRows(table string) string {
-	return `EXISTS (SELECT 1 FROM main."` + strings.ReplaceAll(table, `"`, `""`) + `")`
+// comparison returns a query that has a row if the second table has all rows of the first. It returns no query if the
+// second table lacks the primary key, or refers to a further table.
+const comparison = `SELECT format('SELECT ''yes'' WHERE NOT EXISTS (SELECT * FROM %%Q EXCEPT SELECT %%s FROM %%Q AS c)',
+		%[1]s, (SELECT group_concat(format('c."%%w"', name)) FROM pragma_table_xinfo(%[1]s)), %[2]s)
+	WHERE (SELECT max(pk) FROM pragma_table_info(%[2]s)) >= (SELECT max(pk) FROM pragma_table_info(%[1]s)) AND NOT EXISTS (
+		SELECT "table" COLLATE NOCASE FROM pragma_foreign_key_list(%[2]s) EXCEPT SELECT "table" FROM pragma_foreign_key_list(%[1]s))`
+
+var renameWord = regexp.MustCompile(`(?i)rename\b`)
+
+// meansCascade reports whether the request asks for the ON DELETE actions of a drop, whatever an earlier program has
+// sent: it has turned foreign keys on and copied the table, but renames nothing, and its stream has never sent OFF.
+func (s *stream) meansCascade(drop *statement) bool {
+	return s.sentOn && !s.sentOff && s.id() == 0 && drop.drops.overlaps(s.copied) &&
+		!slices.ContainsFunc(slices.AppendSeq([][]byte{s.body}, maps.Values(s.Stored)), renameWord.Match)
 }
 
-// isCopy reports whether c fills a table from a query.
-func isCopy(c syntax.Change) bool {
-	return c.Sources != nil && (c.Op == syntax.OpInsert || c.Op == syntax.OpCreate && c.Type == "table")
-}
-
-// noteWrites adds the copies and drops among statements that have succeeded to the reminder. If it fails, the reminder
-// stays unused, and the drop of a parent that has been copied is refused.
-func (s *stream) noteWrites(ctx context.Context, group []*statement) {
+// noteWrites adds the copies and drops among statements to the reminder, or only the copies if err is not nil. If it
+// fails, the reminder stays as it is. It continues even if ctx has ended, because that may be the cause of err.
+func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) {
 	var steps []syntax.Change
 	for _, st := range group {
-		if c := syntax.ParseChange(string(st.SQL)); st.drops != nil || isCopy(c) {
+		c := syntax.ParseChange(string(st.SQL))
+		isCopy := c.Sources != nil && (c.Op == syntax.OpInsert || c.Op == syntax.OpCreate && c.Type == "table")
+		if isCopy || st.drops != nil && err == nil {
 			steps = append(steps, c)
 		}
 	}
-	if steps == nil || !s.memory.exists(ctx, &s.db) || s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
+	if steps == nil {
 		return
 	}
-	if now, err := s.db.schema(ctx, s.Tx.ID); s.noteOutcome(err) == nil {
-		s.memory.current = s.memory.current.after(steps, now)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DefaultSQLTimeout)
+	defer cancel()
+	if !s.memory.exists(ctx, &s.db) || s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
+		return
 	}
-}
-
-// after returns the reminder that follows from r and some copies and drops, which have led to the schema now.
-func (r *reminder) after(steps []syntax.Change, now *schema) *reminder {
-	next := *r
-	next.Copies = maps.Collect(maps.All(r.Copies))
+	now, schemaErr := s.db.schema(ctx, s.Tx.ID)
+	if schemaErr != nil {
+		s.Tx.Failed = s.Tx.ID != ""
+		return
+	}
+	r := s.memory.edit()
 	for _, c := range steps {
 		if c.Op == syntax.OpDrop {
-			next.noteDrop(hashName(c.Target.Object), now)
-		} else {
-			next.noteCopy(c)
+			r.noteDrop(hashName(c.Target.Object), now)
+		}
+		var seen tableSet
+		for _, name := range c.Sources {
+			if source := hashName(name.Object); !seen.has(source) && (now.tables.has(source) || r.Tables.has(source)) {
+				seen = seen.with(source)
+				s.noteCopy(source, hashName(c.Target.Object), now, err)
+			}
 		}
 	}
-	maps.DeleteFunc(next.Copies, func(source uint32, targets tableSet) bool {
-		return !now.tables.has(source) || !targets.overlaps(now.tables)
-	})
-	if len(next.Copies) > 0 {
-		next.Owner = 0
+	if r.awaitsDrop(now) {
+		r.Owner = 0
 	}
-	return &next
 }
 
-func (r *reminder) noteCopy(c syntax.Change) {
-	target := hashName(c.Target.Object)
-	for _, name := range c.Sources {
-		if source := hashName(name.Object); r.mayReplace(source, target) {
-			r.Copies[source] = r.Copies[source].with(target)
-		}
+// noteCopy records a copy if it can be part of a rebuild, and holds the source if the copy has failed with err.
+func (s *stream) noteCopy(source, target uint32, now *schema, err error) {
+	r := s.memory.current
+	s.copied = s.copied.with(source)
+	isNew := !r.Tables.has(source)
+	isEarly := now.index(target) == len(now.names)-1 && (err != nil || now.parents.has(source) && !s.keysAreOff())
+	switch {
+	case source == target:
+		return
+	case !r.Tables.has(target):
+		r.Copies[source] = r.Copies[source].with(target)
+	case isNew, isEarly: // The source may have been set aside, or the target created just before the pragma.
+		r.Copies[source] = r.Copies[source].with(source)
+	}
+	isStaging := isNew && !r.Tables.has(target) && !now.parents.has(source)
+	isYounger := now.index(target) > now.index(source) || !now.tables.has(target)
+	switch {
+	case err == nil && (r.FailedCopies[source] == target || !r.Tables.has(target)):
+		delete(r.FailedCopies, source)
+	case err != nil && r.Copies[source] != nil && isYounger && (sqltext.IsKeyError(err) || !isStaging):
+		r.FailedCopies[source] = target
 	}
 }
 
@@ -99,36 +124,27 @@ func (r *reminder) noteDrop(table uint32, now *schema) {
 	r.Owner = 0
 }
 
-// mayReplace reports whether a copy can be part of a rebuild. The target or, after a rename, the source then has a name
-// that was unused at the pragma.
-func (r *reminder) mayReplace(source, target uint32) bool {
-	return source != target && (!r.Tables.has(source) || !r.Tables.has(target))
+// awaitsDrop removes the copies whose source or targets are gone, and reports whether any copy remains.
+func (r *reminder) awaitsDrop(now *schema) bool {
+	maps.DeleteFunc(r.Copies, func(source uint32, targets tableSet) bool {
+		return !now.tables.has(source) || !targets.overlaps(now.tables)
+	})
+	return len(r.Copies) > 0
 }
 
-// noteFailedWrite adds st to the reminder if it should have copied the rows of a parent. It continues even if ctx has
-// ended, because that may be why st has failed.
-func (s *stream) noteFailedWrite(ctx context.Context, st *statement) {
-	c := syntax.ParseChange(string(st.SQL))
-	if c.Op != syntax.OpInsert || c.Sources == nil {
-		return
+// isHeld reports whether st drops a table whose copy has failed.
+func (s *stream) isHeld(st *statement) bool {
+	return st.drops != nil && s.memory.current != nil && s.memory.current.FailedCopies[st.drops[0]] != 0
+}
+
+// admit is like prepare, but refuses once to drop a table whose copy has failed. A pipeline continues after an error, and
+// the nodes refuse some copies that SQLite runs.
+func (s *stream) admit(ctx context.Context, in *stmt) (*statement, error) {
+	st, err := s.prepare(ctx, in)
+	if err != nil || !s.isHeld(st) {
+		return st, err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxReminderWait)
-	defer cancel()
-	if s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
-		return
-	}
-	now, err := s.db.schema(ctx, "")
-	if err != nil {
-		return
-	}
-	next := *s.memory.current
-	next.FailedCopies = maps.Collect(maps.All(next.FailedCopies))
-	target := hashName(c.Target.Object)
-	for _, name := range c.Sources {
-		source := hashName(name.Object)
-		if now.parents.has(source) && next.mayReplace(source, target) {
-			next.FailedCopies[source] = target
-		}
-	}
-	s.memory.current = &next
+	delete(s.memory.edit().FailedCopies, st.drops[0])
+	delete(s.memory.current.Copies, st.drops[0])
+	return nil, refuse(sqltext.NotCopied, st.SQL)
 }

@@ -85,11 +85,11 @@ func (d *database) schema(ctx context.Context, tx string) (*schema, error) {
 	}, nil
 }
 
-// value runs a query that returns exactly one value.
+// value runs a query that returns at most one value.
 func (d *database) value(ctx context.Context, tx, sql string) (value record.SQLValue, err error) {
 	err = d.retry(ctx, func() (uint64, error) {
 		res, offset, err := d.collect(ctx, tx, record.SQLStatement{SQL: []byte(sql)})
-		if err == nil {
+		if err == nil && len(res.Rows) > 0 {
 			value = res.Rows[0][0]
 		}
 		return offset, err

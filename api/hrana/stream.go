@@ -26,6 +26,10 @@ type stream struct {
 	// endsWithClose is true if the last request of the pipeline closes the stream.
 	endsWithClose bool
 	closed        bool
+	// body is the request, and the other fields tell what has run of it; see meansCascade.
+	body            []byte
+	sentOn, sentOff bool
+	copied          tableSet
 }
 
 // statement is a statement that is ready to run.
@@ -117,7 +121,7 @@ func (s *stream) prepare(ctx context.Context, in *stmt) (*statement, error) {
 }
 
 func (s *stream) execute(ctx context.Context, in *stmt) (*result, error) {
-	st, err := s.prepare(ctx, in)
+	st, err := s.admit(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -161,9 +165,12 @@ func (s *stream) control(ctx context.Context, st *statement) error {
 	case syntax.VerbSetForeignKeys:
 		return s.setForeignKeys(ctx, st)
 	case syntax.VerbDeferForeignKeys:
-		if open { // Outside a transaction, the pragma would have no lasting effect.
+		if open {
 			_, err := s.exec(ctx, st.SQLStatement)
 			return err
+		}
+		if s.Requests &^= defersKeys; st.On && s.db.ReadOnly == nil {
+			s.Requests |= defersKeys
 		}
 	case syntax.VerbBegin:
 		return s.begin(ctx, st.Mode)
@@ -214,10 +221,15 @@ func (s *stream) begin(ctx context.Context, mode record.SQLMode) error {
 		mode = record.SQLReadOnly
 	}
 	id, err := s.db.begin(ctx, mode)
-	if err == nil {
-		s.Tx = transaction{ID: id}
+	if err != nil {
+		return err
 	}
-	return err
+	s.Tx = transaction{ID: id}
+	if s.Requests&defersKeys != 0 && mode != record.SQLReadOnly {
+		s.Requests &^= defersKeys
+		_, err = s.db.exec(ctx, id, record.SQLStatement{SQL: []byte("PRAGMA defer_foreign_keys=ON")})
+	}
+	return s.noteOutcome(err)
 }
 
 func (s *stream) commit(ctx context.Context) error {
@@ -305,16 +317,17 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 		return nil, err
 	}
 	done, err := s.execProtected(ctx, statements)
+	s.memory.wrote = true
+	s.Requests &^= defersKeys // As in SQLite, a commit ends the pragma.
+	s.noteWrites(ctx, statements, err)
 	if err != nil {
-		s.noteFailedWrite(ctx, statements[0])
 		return nil, err
 	}
 	s.noteCounters(counters)
-	s.noteWrites(ctx, statements)
 	results := make([]*result, len(statements))
 	for i, st := range statements {
 		res := &result{
-			changes:  changes{done[i].RowsAffected, &done[i].LastInsertID},
+			changes:  changes{done[i].RowsAffected, insertedRowID(st, &done[i])},
 			wantRows: st.wantRows, room: s.room,
 		}
 		if len(done[i].Columns) > 0 {

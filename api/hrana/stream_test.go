@@ -95,7 +95,7 @@ func TestRights(t *testing.T) {
 
 func TestClientHasGone(t *testing.T) {
 	c := connect(t)
-	s, _ := c.resume("")
+	s, _ := c.resume("", nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if err := s.begin(ctx, record.SQLImmediate); err != nil {

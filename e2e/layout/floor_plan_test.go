@@ -35,7 +35,7 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "fsm/event", "internal/ports", "node"},
 	"api/client/sqldriver":  {"api/client", "internal/quickjson", "internal/sqltext"},
 	"api/coding":            {"api/wire", "internal/fault"},
-	"api/hrana":             {"api/wire", "fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "node"},
+	"api/hrana":             {"api/wire", "fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "internal/sqltext", "node"},
 	"api/httpd":             {"internal/fault", "internal/resources"},
 	"api/metrics":           {"api/openid", "fsm/vector", "node", "node/embedding"},
 	"api/openid":            {"internal/fault", "internal/task"},

@@ -287,7 +287,7 @@ var storeMutations = []mutation{
 		name:   "forgotten-pragma",
 		breaks: "a rebuild over libSQL keeps the child rows while other connections turn foreign keys on",
 		file:   "api/hrana/reminder.go",
-		old:    "r != nil && (r.Used || r.Owner != 0 && r.Owner == sender)",
+		old:    "r != nil && (r.Used && !isEmptyPair || r.Owner != 0 && r.Owner == sender)",
 		new:    "r != nil",
 		by:     test("api/hrana", "TestRebuildKeepsChildren"), says: `got "0", want "1"`,
 	},
