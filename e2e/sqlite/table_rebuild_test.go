@@ -1,8 +1,12 @@
 package sqlite
 
 import (
+	"cmp"
 	"database/sql"
+	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,137 +15,167 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	_ "github.com/kissvdb/kissvdb/api/client/sqldriver"
+	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
-// rebuildSchema has the parent p with ON DELETE actions and a reference to itself, and the parent q without actions,
-// whose key is a separate index. The column v identifies a row in the whole database.
-const rebuildSchema = `
-	CREATE TABLE p (v PRIMARY KEY, ref REFERENCES p ON DELETE CASCADE);
-	CREATE TABLE cascading (v, ref REFERENCES p ON DELETE CASCADE);
-	CREATE TABLE nulling (v, ref REFERENCES p ON DELETE SET NULL);
-	CREATE TABLE q (v, ref); CREATE UNIQUE INDEX q_v ON q (v);
-	CREATE TABLE plain (v, ref REFERENCES q (v));
-	INSERT INTO p VALUES ('p1', NULL), ('p2', 'p1'); INSERT INTO q VALUES ('q1', NULL);
-	INSERT INTO cascading VALUES ('c1', 'p2'); INSERT INTO nulling VALUES ('n1', 'p1'); INSERT INTO plain VALUES ('a1', 'q1')`
-
-const (
-	fkOff       = "PRAGMA foreign_keys=OFF; "
-	fkOn        = "PRAGMA foreign_keys=ON; "
-	columnsOfP  = " (v PRIMARY KEY NOT NULL, ref REFERENCES p ON DELETE CASCADE); "
-	copyP       = "CREATE TABLE new_p" + columnsOfP + "INSERT INTO `new_p` SELECT * FROM \"p\"; "
-	replaceP    = "DROP TABLE IF EXISTS main.[P]; ALTER TABLE new_p RENAME TO p; "
-	rebuildP    = copyP + replaceP
-	renameFirst = "ALTER TABLE p RENAME TO old; CREATE TABLE p" + columnsOfP + "INSERT INTO p SELECT * FROM old; "
-	rebuildQ    = "CREATE TABLE new_q (v NOT NULL, ref); INSERT INTO new_q SELECT * FROM q; DROP TABLE q; " +
-		"ALTER TABLE new_q RENAME TO q; CREATE UNIQUE INDEX q_v ON q (v); "
-)
-
-// A rebuildDemand says what a rebuild must achieve besides keeping the rows that SQLite keeps.
-type rebuildDemand int
-
-const (
-	keepsRows  rebuildDemand = iota
-	sameResult               // The schema and the rows are those of SQLite.
-	keepsAll                 // A statement may be refused, and all rows remain.
-)
-
-var rebuildCases = []struct {
-	name   string
-	demand rebuildDemand
-	script string
-}{
-	{"Drizzle", keepsRows, fkOff + rebuildQ + fkOn + rebuildP},
-	{"Prisma", sameResult, "PRAGMA defer_foreign_keys=ON; " + fkOff + rebuildP + rebuildQ + fkOn + "PRAGMA defer_foreign_keys=OFF"},
-	{"twelve steps", sameResult, fkOff + "BEGIN; " + rebuildP + rebuildQ + "PRAGMA foreign_key_check; COMMIT; " + fkOn},
-	{"on again", sameResult, fkOff + rebuildP + fkOn + "DELETE FROM p"},
-	{"late pragma", sameResult, copyP + fkOff + replaceP},
-	{"copy back", sameResult, fkOff + "CREATE TABLE t AS SELECT * FROM p; DROP TABLE p; CREATE TABLE p" + columnsOfP +
-		"INSERT INTO p SELECT * FROM t; DROP TABLE t"},
-	{"copy by values", keepsAll, fkOff + "CREATE TABLE new_p" + columnsOfP + "INSERT INTO new_p VALUES ('p1', NULL), ('p2', 'p1'); " + replaceP},
-	{"no pragma", keepsRows, rebuildP + rebuildQ},
-	{"deferred", keepsRows, "BEGIN; PRAGMA defer_foreign_keys=ON; " + rebuildP + rebuildQ + "COMMIT"},
-	{"deferred early", keepsRows, "PRAGMA defer_foreign_keys=ON; BEGIN; " + rebuildP + rebuildQ + "COMMIT"},
-	{"rename first", keepsRows, fkOff + renameFirst + "DROP TABLE old"},
-	{"legacy", keepsAll, fkOff + "PRAGMA legacy_alter_table=ON; " + renameFirst + "DROP TABLE old"},
-	{"legacy and late drop", keepsAll, fkOff + "PRAGMA legacy_alter_table=ON; " + renameFirst + fkOn + "DROP TABLE old"},
-	{"off in transaction", keepsRows, "BEGIN; " + fkOff + rebuildP + fkOn + "COMMIT"},
-	{"on in transaction", sameResult, fkOff + "BEGIN; " + fkOff + rebuildQ + fkOn + rebuildP + "COMMIT"},
-	{"on in earlier transaction", sameResult, fkOff + "BEGIN; " + fkOn + "ROLLBACK; BEGIN; " + rebuildP + "COMMIT"},
-	{"on in savepoint", sameResult, fkOff + "SAVEPOINT a; " + fkOn + rebuildP + "RELEASE a"},
-	{"second attempt", sameResult, fkOff + "BEGIN; SAVEPOINT a; " + rebuildP + "ROLLBACK TO a; " + rebuildP + "COMMIT"},
-	{"undone", sameResult, "SAVEPOINT a; " + rebuildP + "ROLLBACK TO a; RELEASE a"},
-	{"spelling", sameResult, "pragma /* ; */ Main.\"Foreign_Keys\" ( 'no' ); " + rebuildP},
-	{"empty value", sameResult, "PRAGMA foreign_keys=''; " + rebuildP},
-	{"numbers", sameResult, "PRAGMA foreign_keys=4294967296; " + rebuildP + "PRAGMA foreign_keys=+0x01; DELETE FROM p WHERE v = 'p2'"},
-	{"drop for good", keepsAll, fkOff + "DROP TABLE p"},
-	{"drop after another table", keepsAll, fkOff + "CREATE TABLE t (v, ref); DROP TABLE p"},
-	{"drop after another rebuild", keepsAll, fkOff + rebuildQ + "DROP TABLE p"},
-	{"drop after its copy", keepsAll, fkOff + copyP + "DROP TABLE new_p; DROP TABLE p"},
-	{"twice", sameResult, fkOff + rebuildP + rebuildP},
-	{"refused copy", keepsAll, fkOff + "CREATE TABLE t (v, ref REFERENCES later); INSERT INTO t SELECT * FROM plain; " +
-		"DROP TABLE plain; ALTER TABLE t RENAME TO plain"},
+// A rebuildCase is a case of api/client/testdata/rebuilds.json. The README beside that file describes its members.
+type rebuildCase struct {
+	Name, Schema, Varies string
+	Except               map[string]string
+	Steps                []rebuildStep
 }
 
-// A rebuildWay sends statements to the node at url. If it sends them one by one, it continues after an error.
-type rebuildWay func(t *testing.T, url string, statements []string)
+// A rebuildStep is one request of a program.
+type rebuildStep struct {
+	By, SQL, Refused string
+	script           bool // SQL holds several steps.
+}
 
-// checkRebuilds compares the rebuilds through a way with those in SQLite with foreign keys on. mayRefuse, if it is not
-// nil, tells for which scripts the way only has to keep the rows.
-func checkRebuilds(t *testing.T, send rebuildWay, mayRefuse func(script string) bool) {
-	url := rebuildNode(t)
-	for _, c := range rebuildCases {
-		if c.demand == sameResult && mayRefuse != nil && mayRefuse(c.script) {
-			c.demand = keepsRows
+func (s *rebuildStep) UnmarshalJSON(data []byte) error {
+	if s.script = data[0] == '"'; s.script {
+		return json.Unmarshal(data, &s.SQL)
+	}
+	type members rebuildStep
+	return json.Unmarshal(data, (*members)(s))
+}
+
+// rebuildCases returns the cases, with the SQL of their schemas and with their scripts split into steps.
+func rebuildCases(t *testing.T) []rebuildCase {
+	var table struct {
+		Schemas map[string][]string
+		Cases   []rebuildCase
+	}
+	data, err := os.ReadFile(harness.Path("api/client/testdata/rebuilds.json"))
+	if err := cmp.Or(err, json.Unmarshal(data, &table)); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range table.Cases {
+		var steps []rebuildStep
+		for _, step := range c.Steps {
+			if !step.script {
+				steps = append(steps, step)
+				continue
+			}
+			for _, s := range sqltext.Split(step.SQL) {
+				steps = append(steps, rebuildStep{SQL: s.SQL})
+			}
 		}
-		t.Run(c.name, func(t *testing.T) { checkRebuild(t, send, url, c.script, c.demand) })
+		table.Cases[i].Schema, table.Cases[i].Steps = strings.Join(table.Schemas[c.Schema], ";"), steps
+	}
+	return table.Cases
+}
+
+// A rebuildWay connects a program to a database, with foreign keys on. The function that it returns sends one request.
+type rebuildWay func(t *testing.T, url string) (send func(sql string) error)
+
+// run sends the steps of each program through its own connection, continues after errors, and returns the errors.
+func (connect rebuildWay) run(t *testing.T, url string, steps []rebuildStep) (errs []error) {
+	programs := map[string]func(string) error{}
+	for _, step := range steps {
+		if programs[step.By] == nil {
+			programs[step.By] = connect(t, url)
+		}
+		errs = append(errs, programs[step.By](step.SQL))
+	}
+	return errs
+}
+
+// checkRebuilds sends the cases through a client, step by step. The client must refuse the steps that the case marks, and
+// must end as SQLite does without those steps.
+func checkRebuilds(t *testing.T, client string, way rebuildWay) {
+	for _, c := range rebuildCases(t) {
+		if c.Except[client] != "" {
+			continue
+		}
+		t.Run(c.Name, func(t *testing.T) {
+			url := rebuildNode(t, c.Schema)
+			for i, err := range way.run(t, url, c.Steps) {
+				step := c.Steps[i]
+				isRight := err == nil && step.Refused == "" || err != nil && step.Refused != "" && strings.Contains(err.Error(), step.Refused)
+				if !isRight && c.Varies == "" {
+					t.Errorf("%s: the error is %v, want %q", step.SQL, err, step.Refused)
+				}
+			}
+			c.checkEnd(t, url, c.Varies == "")
+		})
 	}
 }
 
-// checkCleanup checks that a program can drop its staging table after a copy that also fails in SQLite.
-func checkCleanup(t *testing.T, send rebuildWay) {
-	checkRebuild(t, send, rebuildNode(t), fkOff+"CREATE TABLE staging AS SELECT * FROM q; CREATE TABLE t (v, ref NOT NULL); "+
-		"INSERT INTO t SELECT * FROM staging; DROP TABLE staging", sameResult)
+// checkScripts passes all statements of a case to send, which may stop at an error or undo statements. mayRefuse, if it is
+// not nil, tells for which further scripts it only has to keep the rows.
+func checkScripts(t *testing.T, send func(t *testing.T, url string, statements []string), mayRefuse func(script string) bool) {
+	for _, c := range rebuildCases(t) {
+		if slices.ContainsFunc(c.Steps, func(s rebuildStep) bool { return s.By != "" }) {
+			continue
+		}
+		t.Run(c.Name, func(t *testing.T) {
+			var statements []string
+			exact := c.Varies == ""
+			for _, step := range c.Steps {
+				statements = append(statements, step.SQL+";")
+				exact = exact && step.Refused == ""
+			}
+			url := rebuildNode(t, c.Schema)
+			send(t, url, statements)
+			c.checkEnd(t, url, exact && (mayRefuse == nil || !mayRefuse(strings.Join(statements, " "))))
+		})
+	}
 }
 
-func rebuildNode(t *testing.T) (url string) {
+// checkEnd checks that the node has no orphans, and has kept the rows that SQLite keeps. If exact is true, it must also have
+// the schema and the rows that SQLite has after the steps that are not refused.
+func (c rebuildCase) checkEnd(t *testing.T, url string, exact bool) {
+	ours := openPool(t, "kissvdb", url)
+	got, kept := rowFacts(t, ours), rowFacts(t, inSQLite(t, c.Schema, c.Steps))
+	for _, fact := range rowFacts(t, inSQLite(t, c.Schema, nil)) {
+		if slices.Contains(kept, fact) && !slices.Contains(got, fact) {
+			t.Errorf("the row %s is lost", fact)
+		}
+	}
+	if orphans := allRows(t, ours, "PRAGMA foreign_key_check"); orphans != nil {
+		t.Errorf("orphans are left: %q", orphans)
+	}
+	if !exact {
+		return
+	}
+	accepted := slices.DeleteFunc(slices.Clone(c.Steps), func(s rebuildStep) bool { return s.Refused != "" })
+	if got, want := contents(t, ours), contents(t, inSQLite(t, c.Schema, accepted)); got != want {
+		t.Errorf("the results differ:\n got %s\nwant %s", got, want)
+	}
+}
+
+// rebuildNode starts a node and runs a script on it.
+func rebuildNode(t *testing.T, script string) (url string) {
 	url, stop, err := clienttest.Serve()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
-	return url
-}
-
-func checkRebuild(t *testing.T, send rebuildWay, url, script string, demand rebuildDemand) {
-	ours, twin := openPool(t, "kissvdb", url), openPool(t, "sqlite3", ":memory:")
-	for _, db := range []*sql.DB{ours, twin} {
-		drops := firstColumn(t, db, "SELECT 'DROP TABLE ' || name || ';' FROM sqlite_schema WHERE type = 'table'")
-		if _, err := db.Exec(fkOn + strings.Join(drops, "") + rebuildSchema); err != nil {
+	if script != "" {
+		if _, err := rebuildClient(t, url).Script(t.Context(), script, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	var statements []string
-	for _, s := range sqltext.Split(script) {
-		statements = append(statements, s.SQL+";")
-	}
-	send(t, url, statements)
-	if demand != keepsAll {
-		execEach(t, twin, statements)
-	}
-	_, _ = twin.Exec("ROLLBACK") // A refused COMMIT leaves SQLite's transaction open.
+	return url
+}
 
-	got, want := rowFacts(t, ours), rowFacts(t, twin)
-	if slices.ContainsFunc(want, func(fact string) bool { return !slices.Contains(got, fact) }) {
-		t.Fatalf("rows are lost: got %q, want %q", got, want)
-	}
-	if orphans := firstColumn(t, ours, `SELECT "table" FROM pragma_foreign_key_check`); orphans != nil {
-		t.Errorf("orphans are left in %q", orphans)
-	}
-	const schema = "SELECT sql FROM sqlite_schema WHERE sql NOT NULL ORDER BY name"
-	got, want = append(got, firstColumn(t, ours, schema)...), append(want, firstColumn(t, twin, schema)...)
-	if demand == sameResult && !slices.Equal(got, want) {
-		t.Errorf("the results differ:\n got %q\nwant %q", got, want)
+// inSQLite returns a database file of SQLite in which the steps have run.
+func inSQLite(t *testing.T, schema string, steps []rebuildStep) *sql.DB {
+	file := "file:" + filepath.Join(t.TempDir(), "twin.db") + "?_pragma=foreign_keys(1)&_pragma=synchronous(0)"
+	// A refused COMMIT leaves SQLite's transaction open.
+	poolWay("sqlite3", "").run(t, file, slices.Concat([]rebuildStep{{SQL: schema}}, steps, []rebuildStep{{SQL: "ROLLBACK"}}))
+	return openPool(t, "sqlite3", file)
+}
+
+// poolWay connects through database/sql. A pool whose calls do not overlap has a single connection.
+func poolWay(driver, options string) rebuildWay {
+	return func(t *testing.T, url string) func(string) error {
+		db := openPool(t, driver, url+options)
+		return func(sql string) error {
+			_, err := db.Exec(sql)
+			return err
+		}
 	}
 }
 
@@ -154,46 +188,50 @@ func openPool(t *testing.T, driver, source string) *sql.DB {
 	return db
 }
 
-// execEach runs statements one by one. A pool that is used in this way has a single connection.
-func execEach(t *testing.T, db *sql.DB, statements []string) {
-	for _, statement := range statements {
-		if _, err := db.Exec(statement); err != nil {
-			t.Log(statement, err)
-		}
+// tableRows returns the rows of all tables, each preceded by the name of its table.
+func tableRows(t *testing.T, db *sql.DB) (rows [][]any) {
+	const names = `SELECT format('SELECT %Q, * FROM "%w" ORDER BY 2', name, name) FROM sqlite_schema WHERE type = 'table' ORDER BY name`
+	for _, query := range allRows(t, db, names) {
+		rows = append(rows, allRows(t, db, fmt.Sprint(query[0]))...)
 	}
+	return rows
 }
 
-// rowFacts returns the rows of all tables, and their references.
+// rowFacts returns the first value of every row, which identifies the row in the whole database, and its first two values.
 func rowFacts(t *testing.T, db *sql.DB) (facts []string) {
-	for _, table := range firstColumn(t, db, "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name") {
-		const query = "SELECT v FROM %s UNION SELECT v || ' to ' || ref FROM %[1]s WHERE ref NOT NULL ORDER BY 1"
-		facts = append(facts, firstColumn(t, db, fmt.Sprintf(query, table))...)
+	for _, row := range tableRows(t, db) {
+		facts = append(facts, fmt.Sprint(row[1]))
+		if len(row) > 2 && row[2] != nil {
+			facts = append(facts, fmt.Sprint(row[1:3]))
+		}
 	}
 	return facts
 }
 
-func firstColumn(t *testing.T, db *sql.DB, query string) (values []string) {
+// contents returns the schema and the rows of a database.
+func contents(t *testing.T, db *sql.DB) string {
+	return fmt.Sprint(allRows(t, db, "SELECT sql FROM sqlite_schema WHERE sql NOT NULL ORDER BY name"), tableRows(t, db))
+}
+
+func allRows(t *testing.T, db *sql.DB, query string) (all [][]any) {
 	rows, err := db.Query(query)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer rows.Close()
+	columns, _ := rows.Columns() // It fails only if the rows are closed.
 	for rows.Next() {
-		var value string
-		if err := rows.Scan(&value); err != nil {
+		row, targets := make([]any, len(columns)), make([]any, len(columns))
+		for i := range row {
+			targets[i] = &row[i]
+		}
+		if err := rows.Scan(targets...); err != nil {
 			t.Fatal(err)
 		}
-		values = append(values, value)
+		all = append(all, row)
 	}
 	if err := rows.Err(); err != nil {
 		t.Fatal(err)
 	}
-	return values
-}
-
-// atOnce returns a way that passes all statements to send as one text.
-func atOnce(send rebuildWay) rebuildWay {
-	return func(t *testing.T, url string, statements []string) {
-		send(t, url, []string{strings.Join(statements, " ")})
-	}
+	return all
 }

@@ -1,9 +1,9 @@
 package sqlite
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -18,48 +18,69 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/e2e/harness/browser"
-
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 var allRebuilds = flag.Bool("all-rebuilds", false, "send the table rebuilds in every way, including the console")
 
+// The tests that need no table of cases rebuild a parent p with one child.
+const (
+	fkOff         = "PRAGMA foreign_keys=OFF; "
+	fkOn          = "PRAGMA foreign_keys=ON; "
+	rebuildSchema = `CREATE TABLE p (v PRIMARY KEY); CREATE TABLE cascading (v, ref REFERENCES p ON DELETE CASCADE);
+		INSERT INTO p VALUES ('p1'); INSERT INTO cascading VALUES ('c1', 'p1')`
+	rebuildP = "CREATE TABLE new_p (v PRIMARY KEY); INSERT INTO new_p SELECT * FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p; "
+)
+
+// checkClient sends the cases through a client step by step and, with -all-rebuilds, also as one text each.
+func checkClient(t *testing.T, client string, way rebuildWay) {
+	t.Run("steps", func(t *testing.T) { checkRebuilds(t, client, way) })
+	if *allRebuilds {
+		t.Run("script", func(t *testing.T) { checkScripts(t, way.atOnce, nil) })
+	}
+}
+
+func (connect rebuildWay) atOnce(t *testing.T, url string, statements []string) {
+	t.Log(connect(t, url)(strings.Join(statements, " ")))
+}
+
 func TestTableRebuildsInGo(t *testing.T) {
 	t.Parallel()
-	driver := func(t *testing.T, url string, statements []string) {
-		execEach(t, openPool(t, "kissvdb", url+"?_fk=1"), statements)
+	checkClient(t, "Go", poolWay("kissvdb", "?_fk=1"))
+}
+
+func TestTableRebuildsInShell(t *testing.T) {
+	t.Parallel()
+	checkClient(t, "shell", shellWay)
+	if !*allRebuilds {
+		return
 	}
-	t.Run("cleanup", func(t *testing.T) { checkCleanup(t, driver) })
-	for name, send := range map[string]rebuildWay{
-		"driver":        driver,
-		"driver script": atOnce(driver),
-		"shell":         typeIntoShell,
-		"shell line":    atOnce(typeIntoShell),
-		"shell file": func(t *testing.T, url string, statements []string) {
+	t.Run("file", func(t *testing.T) {
+		checkScripts(t, func(t *testing.T, url string, statements []string) {
 			file := filepath.Join(t.TempDir(), "script.sql")
 			if err := os.WriteFile(file, []byte(strings.Join(statements, "\n")), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			typeIntoShell(t, url, []string{".read " + file})
-		},
-		"standard input": func(t *testing.T, url string, statements []string) {
-			runSQLCommand(t, url, &commands.Session{Stdin: strings.NewReader(strings.Join(statements, "\n"))})
-		},
-		"dot commands": func(t *testing.T, url string, statements []string) {
-			runSQLCommand(t, url, &commands.Session{Stdin: strings.NewReader(".tables\n" + strings.Join(statements, "\n"))})
-		},
-	} {
-		if *allRebuilds || name == "driver" || name == "shell" {
-			t.Run(name, func(t *testing.T) { checkRebuilds(t, send, nil) })
-		}
+		}, nil)
+	})
+	for name, start := range map[string]string{"standard input": "", "dot commands": ".tables\n"} {
+		t.Run(name, func(t *testing.T) {
+			checkScripts(t, func(t *testing.T, url string, statements []string) {
+				s := shellSession(t, url, t.Output())
+				s.Stdin = strings.NewReader(start + strings.Join(statements, "\n"))
+				t.Log(new(commands.SQL).Run(t.Context(), s))
+			}, nil)
+		})
 	}
 }
 
 // TestTableRebuildsOverHTTP sends each script as one request, which cannot roll back.
 func TestTableRebuildsOverHTTP(t *testing.T) {
 	t.Parallel()
-	checkRebuilds(t, sendScript, func(script string) bool {
+	checkScripts(t, sendScript, func(script string) bool {
 		return strings.Contains(script, "ROLLBACK") || strings.Contains(script, "SAVEPOINT")
 	})
 }
@@ -72,10 +93,10 @@ func sendScript(t *testing.T, url string, statements []string) {
 // TestTableRebuildsEndAtOn checks that a deletion cascades after a rebuild and an ON in the same transaction.
 func TestTableRebuildsEndAtOn(t *testing.T) {
 	t.Parallel()
-	for name, send := range map[string]rebuildWay{"HTTP": sendScript, "shell": typeIntoShell} {
-		url := rebuildNode(t)
-		send(t, url, []string{rebuildSchema + ";", fkOff, "BEGIN;", rebuildP, fkOn, "DELETE FROM p;", "COMMIT;"})
-		if rows := firstColumn(t, openPool(t, "kissvdb", url), "SELECT v FROM cascading"); rows != nil {
+	for name, send := range map[string]func(*testing.T, string, []string){"HTTP": sendScript, "shell": typeIntoShell} {
+		url := rebuildNode(t, rebuildSchema)
+		send(t, url, []string{fkOff, "BEGIN;", rebuildP, fkOn, "DELETE FROM p;", "COMMIT;"})
+		if rows := allRows(t, openPool(t, "kissvdb", url), "SELECT v FROM cascading"); rows != nil {
 			t.Errorf("%s: the deletion has left %q", name, rows)
 		}
 	}
@@ -89,9 +110,9 @@ func TestTableRebuildsAfterDump(t *testing.T) {
 		t.Fatal(err)
 	}
 	for next, keeps := range map[string]bool{rebuildP: true, "DELETE FROM p;": false} {
-		url := rebuildNode(t)
+		url := rebuildNode(t, "")
 		typeIntoShell(t, url, []string{".read " + dump, next})
-		if rows := firstColumn(t, openPool(t, "kissvdb", url), "SELECT v FROM cascading"); (rows != nil) != keeps {
+		if rows := allRows(t, openPool(t, "kissvdb", url), "SELECT v FROM cascading"); (rows != nil) != keeps {
 			t.Errorf("%s has left %q", next, rows)
 		}
 	}
@@ -106,56 +127,101 @@ func rebuildClient(t *testing.T, url string) *client.Client {
 	return c
 }
 
-func runSQLCommand(t *testing.T, url string, s *commands.Session) {
-	s.Client, s.Interruptible = rebuildClient(t, url), context.WithCancel
-	s.Out, s.Stderr = &results.Printer{Out: io.Discard, Format: results.JSON}, t.Output()
-	t.Log(new(commands.SQL).Run(t.Context(), s))
+func shellSession(t *testing.T, url string, stderr io.Writer) *commands.Session {
+	return &commands.Session{
+		Client: rebuildClient(t, url), Interruptible: context.WithCancel,
+		Out: &results.Printer{Out: io.Discard, Format: results.JSON}, Stderr: stderr,
+	}
 }
 
 func typeIntoShell(t *testing.T, url string, lines []string) {
-	runSQLCommand(t, url, &commands.Session{Prompt: func() commands.Prompt { return &typedLines{lines} }})
-}
-
-// typedLines is a commands.Prompt that returns fixed lines.
-type typedLines struct{ lines []string }
-
-func (l *typedLines) Prompt(string) (line string, err error) {
-	if len(l.lines) == 0 {
-		return "", io.EOF
+	send := shellWay(t, url)
+	for _, line := range lines {
+		t.Log(send(line))
 	}
-	line, l.lines = l.lines[0], l.lines[1:]
-	return line, nil
 }
 
-func (*typedLines) AppendHistory(string)                 {}
-func (*typedLines) SetWordCompleter(liner.WordCompleter) {}
-func (*typedLines) Close() error                         { return nil }
+// shellWay starts a shell, and types each request as one line.
+func shellWay(t *testing.T, url string) func(string) error {
+	var stderr strings.Builder
+	keys := keyboard{lines: make(chan string), waits: make(chan struct{})}
+	s := shellSession(t, url, &stderr)
+	s.Prompt = func() commands.Prompt { return keys }
+	go func() {
+		defer close(keys.waits)
+		if err := new(commands.SQL).Run(context.WithoutCancel(t.Context()), s); err != nil {
+			t.Error(err)
+		}
+	}()
+	<-keys.waits
+	t.Cleanup(func() {
+		close(keys.lines)
+		<-keys.waits
+	})
+	return func(line string) error {
+		stderr.Reset()
+		if !strings.HasPrefix(line, ".") {
+			line += ";"
+		}
+		keys.lines <- line
+		<-keys.waits
+		return messageError(stderr.String())
+	}
+}
+
+// A keyboard is a commands.Prompt that tells when it waits for a line.
+type keyboard struct {
+	lines chan string
+	waits chan struct{}
+}
+
+func (k keyboard) Prompt(string) (string, error) {
+	k.waits <- struct{}{}
+	if line, open := <-k.lines; open {
+		return line, nil
+	}
+	return "", io.EOF
+}
+
+func (keyboard) AppendHistory(string)                 {}
+func (keyboard) SetWordCompleter(liner.WordCompleter) {}
+func (keyboard) Close() error                         { return nil }
+
+// messageError returns nil for an empty message.
+func messageError(message string) error {
+	if message == "" {
+		return nil
+	}
+	return errors.New(message)
+}
 
 func TestTableRebuildsInPython(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("needs python3")
-	}
-	withKeysOn := func(send rebuildWay) rebuildWay {
-		return func(t *testing.T, url string, statements []string) {
-			send(t, url, append([]string{fkOn}, statements...))
+	byDefault := programWay(t, "python3", "-B", harness.Path("e2e/sqlite/testdata/rebuild.py"))
+	checkClient(t, "Python", func(t *testing.T, url string) func(string) error {
+		send := byDefault(t, url)
+		if err := send(fkOn); err != nil {
+			t.Fatal(err)
 		}
-	}
-	execute := pythonWay(t, "execute")
-	t.Run("cleanup", func(t *testing.T) { checkCleanup(t, execute) })
-	ways := map[string]rebuildWay{"execute with keys on": withKeysOn(execute)}
+		return send
+	})
 	if *allRebuilds {
-		script := atOnce(pythonWay(t, "executescript"))
-		ways["execute"], ways["script"], ways["script with keys on"] = execute, script, withKeysOn(script)
-	}
-	for name, send := range ways {
-		t.Run(name, func(t *testing.T) { checkRebuilds(t, send, nil) })
+		t.Run("without ON", func(t *testing.T) { checkClient(t, "Python", byDefault) })
 	}
 }
 
-// pythonWay starts a program that passes statements to the given method of a DB-API connection.
-func pythonWay(t *testing.T, method string) rebuildWay {
-	cmd := exec.CommandContext(t.Context(), "python3", "-B", harness.Path("e2e/sqlite/testdata/rebuild.py"), method)
+func TestTableRebuildsInJavaScript(t *testing.T) {
+	t.Parallel()
+	checkClient(t, "JavaScript", programWay(t, "node", harness.Path("e2e/sqlite/testdata/rebuild.mjs")))
+}
+
+// programWay starts a program that reads a line of JSON for each request: the number of a connection, its URL, and the
+// statements. No statements close the connection. The program answers with the message of the error, which may be empty.
+func programWay(t *testing.T, name string, args ...string) rebuildWay {
+	if _, err := exec.LookPath(name); err != nil {
+		t.Skip("needs " + name)
+	}
+	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH="+harness.Path("api/client/python")), t.Output()
 	requests, err := cmd.StdinPipe()
 	if err != nil {
@@ -169,12 +235,23 @@ func pythonWay(t *testing.T, method string) rebuildWay {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // The context has killed it.
-	answers := bufio.NewScanner(out)
-	return func(t *testing.T, url string, statements []string) {
-		if err := json.NewEncoder(requests).Encode([]any{url, statements}); err != nil || !answers.Scan() {
-			t.Fatal("the program has ended:", err)
+	answers, connections := json.NewDecoder(out), 0
+	return func(t *testing.T, url string) func(string) error {
+		connections++
+		number := connections
+		send := func(sql string) error {
+			var message string
+			statements := []string{}
+			for _, s := range sqltext.Split(sql) {
+				statements = append(statements, s.SQL)
+			}
+			if err := errors.Join(json.NewEncoder(requests).Encode([]any{number, url, statements}), answers.Decode(&message)); err != nil {
+				t.Fatal("the program has ended:", err)
+			}
+			return messageError(message)
 		}
-		t.Log(answers.Text())
+		t.Cleanup(func() { _ = send("") })
+		return send
 	}
 }
 
@@ -201,13 +278,13 @@ func TestTableRebuildsInConsole(t *testing.T) {
 	send := func(t *testing.T, url string, statements []string) {
 		p := browser.Open(url + "/#/sql")
 		defer p.Send("Page.navigate", map[string]any{"url": "about:blank"})
-		p.WaitForText(".sql summary", "plain")
+		p.WaitForText(".sql summary", "q")
 		for _, statement := range statements {
 			t.Log(statement, p.Eval(fmt.Sprintf("(%s)(%q)", runInEditor, statement)))
 		}
 	}
 	t.Run("numbers in errors", func(t *testing.T) {
-		p := browser.Open(rebuildNode(t) + "/#/sql")
+		p := browser.Open(rebuildNode(t, "") + "/#/sql")
 		p.WaitForText(".sql .facts", "None yet")
 		for _, text := range []string{fkOff, "DROP TABLE IF EXISTS a; DELETE FROM b"} {
 			p.Eval(fmt.Sprintf("(%s)(%q)", runInEditor, text))
@@ -215,8 +292,11 @@ func TestTableRebuildsInConsole(t *testing.T) {
 		p.WaitForText(".result", "statement 2, DELETE")
 	})
 	lacksBegin := func(script string) bool { return !strings.Contains(script, "BEGIN") }
-	t.Run("statements", func(t *testing.T) { checkRebuilds(t, send, lacksBegin) })
+	t.Run("statements", func(t *testing.T) { checkScripts(t, send, lacksBegin) })
 	t.Run("script", func(t *testing.T) {
-		checkRebuilds(t, atOnce(send), func(script string) bool { return lacksBegin(script) && strings.Contains(script, "SAVEPOINT") })
+		atOnce := func(t *testing.T, url string, statements []string) {
+			send(t, url, []string{strings.Join(statements, " ")})
+		}
+		checkScripts(t, atOnce, func(script string) bool { return lacksBegin(script) && strings.Contains(script, "SAVEPOINT") })
 	})
 }

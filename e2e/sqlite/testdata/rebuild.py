@@ -1,24 +1,24 @@
-"""Runs statements for TestTableRebuildsInPython: rebuild.py METHOD
-
-Each line of input holds a URL and statements. Each line of output holds their errors.
-"""
+"""Runs the requests of TestTableRebuildsInPython. See programWay for the protocol."""
 
 import json
 import sys
-from contextlib import closing
-from typing import Iterator, List
+from typing import Dict
 
 from kissvdb import dbapi
 
-
-def errors(url: str, statements: List[str]) -> Iterator[str]:
-    with closing(dbapi.connect([url], isolation_level=None, transaction_timeout=60)) as connection:
-        for statement in statements:
-            try:
-                getattr(connection, sys.argv[1])(statement)
-            except dbapi.Error as error:
-                yield f"{statement} {error}"
-
+connections: Dict[int, dbapi.Connection] = {}
 
 for line in sys.stdin:
-    print(list(errors(*json.loads(line))), flush=True)
+    number, url, statements = json.loads(line)
+    if number not in connections:
+        connections[number] = dbapi.connect([url], isolation_level=None, transaction_timeout=60)
+    try:
+        if not statements:
+            connections.pop(number).close()
+        elif len(statements) == 1:
+            connections[number].execute(statements[0])
+        else:
+            connections[number].executescript(";".join(statements))
+        print(json.dumps(""), flush=True)
+    except dbapi.Error as error:
+        print(json.dumps(str(error)), flush=True)
