@@ -57,6 +57,7 @@ type changeLog struct {
 	loaded       map[string]fullText    // keyed by table name; see loadSettings
 	primaryKeys  map[string]*primaryKey // keyed by table name
 	relations    map[string]*relations  // keyed by table name
+	definitions  *definitions           // nil until loaded
 }
 
 // begin starts capturing the changes of a record.
@@ -78,7 +79,8 @@ func (l *changeLog) end() {
 
 // invalidate drops the cached properties of tables after a possible schema change.
 func (l *changeLog) invalidate() {
-	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys, l.relations = nil, nil, nil, nil, nil, nil
+	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys = nil, nil, nil, nil, nil
+	l.relations, l.definitions = nil, nil
 }
 
 // forgetStatements clears the statement cache. It is called when cached statements may start to write to

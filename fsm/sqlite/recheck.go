@@ -72,7 +72,7 @@ func (r *recheck) findScans() error {
 	if len(r.suspects.tables) == 0 {
 		return nil
 	}
-	refs, err := r.c.referencesWith("")
+	refs, err := r.log.referencesWith("")
 	for _, ref := range refs {
 		if r.suspects.hasTable(ref.child) || slices.ContainsFunc(r.suspects.tables, ref.refersTo) {
 			r.addScan(ref.child)

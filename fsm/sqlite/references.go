@@ -41,28 +41,61 @@ func (c *conn) referencesFrom(table string) (refs []reference, err error) {
 	return refs, err
 }
 
-// referencesWith returns the foreign keys of all tables whose definition contains the given text in any case.
-func (c *conn) referencesWith(text string) (refs []reference, err error) {
-	const children = "SELECT name, sql FROM main.sqlite_schema WHERE sql LIKE 'CREATE TABLE%REFERENCES%' ORDER BY name"
-	text = syntax.FoldName(text)
-	err = c.queryEach(children, func(row *sqlite3.Stmt) error {
-		if !strings.Contains(syntax.FoldName(row.ColumnText(1)), text) {
-			return nil
+// definitions lists the ordinary tables.
+type definitions struct {
+	exists   map[string]bool // keyed by lowercase table name
+	children []definition    // the tables that may have foreign keys, ordered by name
+}
+
+type definition struct{ table, lowercaseSQL string }
+
+// loadDefinitions reads l.definitions from the schema, unless they are cached.
+func (l *changeLog) loadDefinitions() error {
+	if l.definitions != nil {
+		return nil
+	}
+	const tables = "SELECT name, sql FROM main.sqlite_schema WHERE sql LIKE 'CREATE TABLE%' ORDER BY name"
+	d := &definitions{exists: map[string]bool{}}
+	err := l.c.queryEach(tables, func(row *sqlite3.Stmt) error {
+		table, sql := row.ColumnText(0), syntax.FoldName(row.ColumnText(1))
+		d.exists[syntax.FoldName(table)] = true
+		if strings.Contains(sql, "references") {
+			d.children = append(d.children, definition{table, sql})
 		}
-		more, err := c.referencesFrom(row.ColumnText(0))
-		refs = append(refs, more...)
-		return err
+		return nil
 	})
-	return refs, err
+	if err == nil {
+		l.definitions = d
+	}
+	return err
+}
+
+// referencesWith returns the foreign keys of all tables whose definition contains the given text in any case.
+func (l *changeLog) referencesWith(text string) (refs []reference, err error) {
+	if err := l.loadDefinitions(); err != nil {
+		return nil, err
+	}
+	text = syntax.FoldName(text)
+	for _, child := range l.definitions.children {
+		if !strings.Contains(child.lowercaseSQL, text) {
+			continue
+		}
+		more, err := l.c.referencesFrom(child.table)
+		if err != nil {
+			return nil, err
+		}
+		refs = append(refs, more...)
+	}
+	return refs, nil
 }
 
 // referencesTo returns the foreign keys for which reference.refersTo is true.
-func (c *conn) referencesTo(table string) ([]reference, error) {
+func (l *changeLog) referencesTo(table string) ([]reference, error) {
 	unescaped := table // A definition may double the quotes in a name.
 	if quote := strings.IndexAny(table, "\"'`"); quote >= 0 {
 		unescaped = table[:quote]
 	}
-	refs, err := c.referencesWith(unescaped)
+	refs, err := l.referencesWith(unescaped)
 	return slices.DeleteFunc(refs, func(r reference) bool { return !r.refersTo(table) }), err
 }
 

@@ -87,7 +87,7 @@ func (l *changeLog) relationsOf(table string) (r *relations, err error) {
 	if r.from, err = l.c.referencesFrom(table); err != nil {
 		return nil, err
 	}
-	if r.to, err = l.c.referencesTo(table); err != nil {
+	if r.to, err = l.referencesTo(table); err != nil {
 		return nil, err
 	}
 	if r.exist() {
@@ -103,10 +103,8 @@ func (l *changeLog) relationsOf(table string) (r *relations, err error) {
 }
 
 // describe adds the columns and keys of an ordinary table to r.
-func (l *changeLog) describe(table string, r *relations) error {
-	ordinary, err := l.c.countRows("SELECT 1 FROM main.sqlite_schema WHERE sql LIKE 'CREATE TABLE%' AND name = " +
-		sqlite3.Quote(table) + " COLLATE NOCASE")
-	if ordinary == 0 || err != nil {
+func (l *changeLog) describe(table string, r *relations) (err error) {
+	if err := l.loadDefinitions(); err != nil || !l.definitions.exists[syntax.FoldName(table)] {
 		return err
 	}
 	if r.key, err = l.c.primaryKey(table); err != nil {
