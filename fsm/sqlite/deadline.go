@@ -28,7 +28,9 @@ type deadline struct {
 	lifted        bool          // true if that timeout replaces the default limits
 	processorTime time.Duration // the limit for the query, or for each row of a stream
 	watchdog      *watchdog.Watchdog
-	interrupted   bool // true once the query has been told to end
+	// onFirstCheck, unless it is nil, is called by the watchdog once. It starts what most queries end too early to need.
+	onFirstCheck func()
+	interrupted  bool // true once the query has been told to end
 
 	evicted atomic.Bool   // set by Reader.watchSpace
 	rows    atomic.Uint64 // counts the calls of budget.renew
@@ -77,6 +79,10 @@ func (d *deadline) poll(canceled bool) error {
 
 // isDue implements watchdog.Config.IsDue.
 func (d *deadline) isDue(used time.Duration) bool {
+	if start := d.onFirstCheck; start != nil {
+		d.onFirstCheck = nil
+		start()
+	}
 	if rows := d.rows.Load(); rows != d.seenRows {
 		d.seenRows, d.rowBegan = rows, used
 	}
@@ -112,14 +118,14 @@ func (r *Reader) supervise(d *deadline, fn func() error) error {
 	if r.borrowed || r.internal {
 		grace = transactionGrace
 	}
-	c := r.c
+	c, allowance := r.c, allowanceOf(d.ctx)
 	d.seenRows = d.rows.Load()
-	d.watchdog = c.watch(grace, d.isDue)
+	d.watchdog = c.watch(watchdog.Config{IsDue: d.isDue, Grace: grace, Precise: allowance > 0})
 	stopCounting := r.countMemory(d)
 	err := recovering(fn)
 	stopCounting()
 	r.spent += c.unwatch(d.watchdog)
-	halted, allowance := c.host.IsHalted(), allowanceOf(d.ctx)
+	halted := c.host.IsHalted()
 	d.interrupted = d.interrupted || halted || allowance > 0 && r.spent > allowance
 	if r.c != nil && (halted || d.interrupted && isEnginePanic(err)) {
 		r.drop()

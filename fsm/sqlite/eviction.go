@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/watchdog"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
@@ -24,25 +25,32 @@ var errEvicted = fault.New(fault.Overloaded,
 func (r *Reader) watchSpace(d *deadline) (stop func()) {
 	q := r.readers
 	mark := spaceMark{generation: r.generation, walPages: q.usage.WALPages(), demands: q.demands.Load()}
-	running, cancel := context.WithCancel(context.Background())
+	cancel := func() {}
 	r.busy.Lock()
-	timer := time.AfterFunc(evictionAge, func() {
-		for !q.mustEvict(&mark, r.scratchBytes.Load()) {
-			if !task.Sleep(running, lingerPoll) {
-				return
-			}
+	d.onFirstCheck = func() {
+		var running context.Context
+		running, cancel = context.WithCancel(context.Background())
+		go r.evictWhenNeeded(running, d, mark)
+	}
+	return func() {
+		cancel()
+		r.busy.Unlock()
+	}
+}
+
+// evictWhenNeeded implements watchSpace until running ends.
+func (r *Reader) evictWhenNeeded(running context.Context, d *deadline, mark spaceMark) {
+	for wait := evictionAge - watchdog.Interval; task.Sleep(running, wait); wait = lingerPoll {
+		if !r.readers.mustEvict(&mark, r.scratchBytes.Load()) {
+			continue
 		}
 		d.evicted.Store(true)
 		r.busy.Lock()
-		defer r.busy.Unlock()
 		if running.Err() == nil {
 			r.revoke()
 		}
-	})
-	return func() {
-		timer.Stop()
-		cancel()
 		r.busy.Unlock()
+		return
 	}
 }
 

@@ -35,8 +35,9 @@ var errCallTime = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: a f
 
 // watch starts a watchdog that may halt c. Until unwatch is called, c may be used only while faults are recovered from;
 // see guardEngine.
-func (c *conn) watch(grace time.Duration, isDue func(used time.Duration) bool) *watchdog.Watchdog {
-	w := watchdog.Start(watchdog.Config{IsDue: isDue, Grace: grace, Halt: c.host.Halt})
+func (c *conn) watch(cfg watchdog.Config) *watchdog.Watchdog {
+	cfg.Halt = c.host.Halt
+	w := watchdog.Start(cfg)
 	c.host.Yield = w.Yield
 	return w
 }
@@ -64,7 +65,7 @@ func (w *writer) runWatched(op operation, left *budget) (execResult, error) {
 	default:
 		return w.runAtomically(op, left)
 	}
-	dog := c.watch(transactionGrace, isDue)
+	dog := c.watch(watchdog.Config{IsDue: isDue, Grace: transactionGrace})
 	results, err := w.runAtomically(op, left)
 	c.unwatch(dog)
 	if c.host.IsHalted() {

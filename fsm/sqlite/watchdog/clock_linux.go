@@ -6,14 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// remoteClock is the id by which any thread can read the processor time of one thread.
-type remoteClock int32
+// threadClock is the id by which any thread can read the processor time of one thread.
+type threadClock int32
 
-// newRemoteClock returns the clock of the calling thread, as pthread_getcpuclockid does.
-func newRemoteClock() remoteClock {
+// currentThreadClock returns the clock of the calling thread, as pthread_getcpuclockid does.
+func currentThreadClock() threadClock {
 	const schedulerTime, ofThread = 2, 4
-	return remoteClock(^unix.Gettid()<<3 | ofThread | schedulerTime)
+	return threadClock(^unix.Gettid()<<3 | ofThread | schedulerTime)
 }
 
-// read is like readOwn, but may be called on any thread.
-func (c threadClock) read() time.Duration { return clockTime(int32(c.remote)) - c.began }
+// read returns what ownThreadTime would return on the measured thread.
+func (c threadClock) read() time.Duration { return clockTime(int32(c)) }

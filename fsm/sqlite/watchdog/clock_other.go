@@ -4,12 +4,14 @@ package watchdog
 
 import "time"
 
-// remoteClock is the moment at which the measurement began. This system has no portable way to read the processor time
-// of another thread.
-type remoteClock struct{ time.Time }
+// threadClock estimates the processor time of one thread, which this system lets no other thread read without cgo.
+type threadClock struct {
+	used time.Duration // the processor time at that moment
+	at   time.Time
+}
 
-func newRemoteClock() remoteClock { return remoteClock{time.Now()} }
+func currentThreadClock() threadClock { return threadClock{used: ownThreadTime(), at: time.Now()} }
 
-// read returns an upper bound of readOwn, and may be called on any thread. The error lasts only until the next
-// Watchdog.Pause.
-func (c threadClock) read() time.Duration { return time.Since(c.remote.Time) }
+// read returns an upper bound of what ownThreadTime would return on the measured thread. The error lasts only until the
+// next Watchdog.Pause.
+func (c threadClock) read() time.Duration { return c.used + time.Since(c.at) }

@@ -26,6 +26,9 @@ type Config struct {
 	Grace time.Duration
 	// Halt is called at each check after Grace has been used up.
 	Halt func()
+	// Precise makes the processor time count from the start. Otherwise it counts from the first check or Resume, so that a
+	// short computation saves the two system calls that read the clock.
+	Precise bool
 }
 
 // Watchdog watches one computation. Its methods must be called by the goroutine that has started it.
@@ -38,19 +41,22 @@ type Watchdog struct {
 	mu      sync.Mutex // guards the fields below
 	timer   *time.Timer
 	stopped bool
-	running bool          // true while thread counts
-	thread  threadClock   // the processor time since the latest call of Resume
-	before  time.Duration // the processor time before that call
+	locked  bool          // false during a Pause
+	thread  threadClock   // the clock of the locked thread
+	began   time.Duration // the reading of that clock from which it counts, or notCounting
+	before  time.Duration // the processor time before began
 	haltAt  time.Duration // the processor time at which Grace is used up; valid once due is set
 	done    chan struct{} // see Done; nil until it is needed
 }
 
+const notCounting = -1
+
 // Start starts watching the calling goroutine. The caller must call Stop.
 func Start(cfg Config) *Watchdog {
 	w := &Watchdog{cfg: cfg}
-	w.Resume()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.lockThread(cfg.Precise)
 	w.timer = time.AfterFunc(Interval, w.check)
 	return w
 }
@@ -76,17 +82,30 @@ func (w *Watchdog) Done() <-chan struct{} {
 func (w *Watchdog) Pause() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.before += w.thread.readOwn()
-	w.running = false
-	runtime.UnlockOSThread()
+	w.unlockThread()
 }
 
 // Resume ends a Pause.
 func (w *Watchdog) Resume() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.lockThread(true)
+}
+
+func (w *Watchdog) lockThread(counts bool) {
 	runtime.LockOSThread()
-	w.thread, w.running = startThreadClock(), true
+	w.locked, w.thread, w.began = true, currentThreadClock(), notCounting
+	if counts {
+		w.began = ownThreadTime()
+	}
+}
+
+func (w *Watchdog) unlockThread() {
+	if w.began != notCounting {
+		w.before += max(ownThreadTime()-w.began, 0)
+	}
+	w.locked = false
+	runtime.UnlockOSThread()
 }
 
 // Yield lets other goroutines run.
@@ -98,9 +117,9 @@ func (w *Watchdog) Yield() {
 
 // Stop ends the watch, and returns the processor time that the computation has used.
 func (w *Watchdog) Stop() (used time.Duration) {
-	w.Pause()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.unlockThread()
 	w.stopped = true
 	w.timer.Stop()
 	return w.before
@@ -112,10 +131,7 @@ func (w *Watchdog) check() {
 	if w.stopped {
 		return
 	}
-	used := w.before
-	if w.running {
-		used += w.thread.read()
-	}
+	used := w.used()
 	if !w.due.Load() && w.cfg.IsDue(used) {
 		w.haltAt = used + w.cfg.Grace
 		w.due.Store(true)
@@ -127,4 +143,16 @@ func (w *Watchdog) check() {
 		w.cfg.Halt()
 	}
 	w.timer.Reset(Interval)
+}
+
+// used returns the processor time so far, and starts counting it if necessary.
+func (w *Watchdog) used() time.Duration {
+	if !w.locked {
+		return w.before
+	}
+	now := w.thread.read()
+	if w.began == notCounting {
+		w.began = now
+	}
+	return w.before + now - w.began
 }
