@@ -4150,7 +4150,8 @@ components:
     SQLParams:
       description: |
         An array of values by position, or an object of values by name for `:a`, `@a` and `$a`. `true` and `false` become 1 and 0. A whole
-        number that fits in 64 bits is an integer, any other number a real. `{"blob": "AQID"}` is a blob in base64.
+        number that fits in 64 bits is an integer, any other number a real. `{"blob": "AQID"}` is a blob in base64. Named values that the
+        SQL does not use are ignored.
 
         In the object of a `CALL`, a value can also be an array of any JSON values. It is bound as JSON text without white space, for
         `json_each`. With other SQL, an array gets 400.

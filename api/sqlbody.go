@@ -176,7 +176,7 @@ func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (*record.SQLEx
 		if params.Kind() != '{' {
 			return nil, wire.Unprocessable("a script takes its params by name: params must be an object")
 		}
-		named, err := wire.DecodeNamedSQLParams(params)
+		named, err := wire.DecodeNamedSQLParams(params, syntax.UsedKeys(text))
 		if err != nil {
 			return nil, err
 		}

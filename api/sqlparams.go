@@ -17,7 +17,7 @@ func bindParams(sql []byte, params jsontext.Value, q *quota) (s record.SQLStatem
 		}
 		return s, q.takeLogged(s.Size())
 	}
-	named, err := wire.DecodeNamedSQLParams(params)
+	named, err := wire.DecodeNamedSQLParams(params, syntax.UsedKeys(sql))
 	if err != nil {
 		return s, err
 	}

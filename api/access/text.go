@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // maxTextStatements limits the statements of a text. A write may have 1,024 statements, and the node needs the first
@@ -23,6 +25,8 @@ const maxTextStatements = 1023
 type Text struct {
 	name  string
 	parts []textPart
+	// used holds the names of all parameters without their prefixes, in ascending order.
+	used []string
 	// isPublic is true if the text is a query, and has no parameter that only a token can set.
 	isPublic bool
 }
@@ -91,7 +95,11 @@ func newText(name string, statements []record.SQLStatement) (*Text, error) {
 			return nil, fmt.Errorf("the statement %s %w", name, err)
 		}
 		t.parts = append(t.parts, textPart{s.SQL, params})
+		for _, param := range params {
+			t.used = append(t.used, param[1:])
+		}
 	}
+	slices.Sort(t.used)
 	return t, nil
 }
 
@@ -159,14 +167,7 @@ func (t *Text) checkSigned(signed signedParams) error {
 // bind returns the statements with the values of their parameters, given the JSON object that the bearer has sent, or
 // nil. It ignores values that t does not use. signed must have passed checkSigned.
 func (t *Text) bind(object jsontext.Value, signed signedParams) (iter.Seq[record.SQLStatement], error) {
-	for name := range wire.Members(object) {
-		if !isBearerParam(name) {
-			return nil, fault.New(fault.InvalidArgument,
-				"the name %q in params must begin with an ASCII letter: only the token sets parameters that begin with _",
-				wire.Clip(name))
-		}
-	}
-	sent, err := wire.DecodeCallParams(object)
+	sent, err := t.decodeSent(object)
 	if err != nil {
 		return nil, err
 	}
@@ -185,6 +186,21 @@ func (t *Text) bind(object jsontext.Value, signed signedParams) (iter.Seq[record
 		}
 	}
 	return t.statements(values), nil
+}
+
+// decodeSent decodes the values that t uses. It refuses the names that a bearer may not set, even if t does not use them.
+func (t *Text) decodeSent(object jsontext.Value) (*wire.NamedSQLParams, error) {
+	var refused error
+	sent, err := wire.DecodeCallParams(object, func(name []byte) bool {
+		if refused == nil && !isBearerParam(name) {
+			refused = fault.New(fault.InvalidArgument,
+				"the name %q in params must begin with an ASCII letter: only the token sets parameters that begin with _",
+				wire.Clip(name))
+		}
+		_, used := slices.BinarySearch(t.used, nocopy.String(name))
+		return used && refused == nil
+	})
+	return sent, cmp.Or(refused, err)
 }
 
 // IsStatementName reports whether name is an ASCII letter followed by letters, digits and underscores.

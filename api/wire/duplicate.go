@@ -11,7 +11,7 @@ import (
 // has a name twice.
 //
 // The decoders of package jsontext can check this too, but they copy the names of a large object into a map, which
-// takes more than ten times the size of the text. CheckNames takes eight bytes for each name.
+// takes more than ten times the size of the text. CheckNames takes ten bytes for each name.
 func CheckNames(text []byte) error {
 	var (
 		seed   = maphash.MakeSeed()
@@ -62,8 +62,11 @@ func (r nameRef) offset() uint32 { return uint32(r) }
 
 func (r nameRef) in(text []byte) []byte { return Unquote(leadingString(text[r.offset():])) }
 
-// firstDuplicate returns the first name of an object that repeats an earlier name. It reorders names.
+// firstDuplicate returns the first name of an object that repeats an earlier name. It overwrites names.
 func firstDuplicate(text []byte, names []nameRef) (name []byte, found bool) {
+	if len(names) >= manyNames {
+		names = suspects(names)
+	}
 	slices.Sort(names)
 	first := uint32(len(text))
 	for i, ref := range names {
@@ -74,6 +77,28 @@ func firstDuplicate(text []byte, names []nameRef) (name []byte, found bool) {
 		}
 	}
 	return name, found
+}
+
+// manyNames is the number of names from which it pays to sort only the suspects.
+const manyNames = 256
+
+// suspects removes most of the names whose hashes are unique, and returns the rest. It spreads the hashes over eight
+// buckets for each name, and keeps the names that share a bucket, which are about an eighth.
+func suspects(names []nameRef) []nameRef {
+	type buckets struct{ occupied, shared uint8 } // one bit for each of eight buckets
+	table := make([]buckets, len(names))
+	locate := func(r nameRef) (*buckets, uint8) {
+		return &table[uint64(r.hash())*uint64(len(table))>>32], 1 << (r.hash() % 8)
+	}
+	for _, r := range names {
+		b, bit := locate(r)
+		b.shared |= b.occupied & bit
+		b.occupied |= bit
+	}
+	return slices.DeleteFunc(names, func(r nameRef) bool {
+		b, bit := locate(r)
+		return b.shared&bit == 0
+	})
 }
 
 // leadingString returns the JSON string with which text begins, including its quotes.

@@ -28,6 +28,20 @@ func FuzzCheckNames(f *testing.F) {
 	})
 }
 
+// TestCheckNamesFindsEachRepetition repeats each name of an object that is large enough to be thinned out before the sort.
+func TestCheckNamesFindsEachRepetition(t *testing.T) {
+	var members strings.Builder
+	for i := range 2 * manyNames {
+		fmt.Fprintf(&members, `"%d":0,`, i)
+	}
+	for i := range 2 * manyNames {
+		name := fmt.Sprintf(`"%d"`, i)
+		if err := CheckNames([]byte("{" + members.String() + name + ":0}")); err == nil || !strings.HasSuffix(err.Error(), name) {
+			t.Errorf("with %s twice: %v", name, err)
+		}
+	}
+}
+
 // TestCheckNamesOfLargeObject uses so many names that some of their hashes are equal.
 func TestCheckNamesOfLargeObject(t *testing.T) {
 	var members strings.Builder

@@ -56,23 +56,25 @@ type NamedSQLParams struct {
 	index   []nameRef // the entries, ordered by the hashes of their names
 }
 
-// DecodeNamedSQLParams decodes an object of named SQL parameters. A nil object has no parameters.
-func DecodeNamedSQLParams(object jsontext.Value) (*NamedSQLParams, error) {
-	return decodeNamed(object, DecodeSQLParam)
+// DecodeNamedSQLParams decodes the members of an object for whose names used returns true, and ignores the values of the
+// other members. It calls used once for each name. A nil object has no parameters.
+func DecodeNamedSQLParams(object jsontext.Value, used func(name []byte) bool) (*NamedSQLParams, error) {
+	return decodeNamed(object, used, DecodeSQLParam)
 }
 
 // DecodeCallParams is like DecodeNamedSQLParams for the parameters of a CALL, among which an array becomes JSON text.
-func DecodeCallParams(object jsontext.Value) (*NamedSQLParams, error) {
-	return decodeNamed(object, decodeCallParam)
+func DecodeCallParams(object jsontext.Value, used func(name []byte) bool) (*NamedSQLParams, error) {
+	return decodeNamed(object, used, decodeCallParam)
 }
 
-func decodeNamed(object jsontext.Value, decode func(jsontext.Value) (record.SQLValue, error)) (*NamedSQLParams, error) {
-	count := 0
-	for range Members(object) {
-		count++
-	}
-	p := &NamedSQLParams{seed: maphash.MakeSeed(), entries: make([]byte, 0, len(object)), index: make([]nameRef, 0, count)}
+func decodeNamed(
+	object jsontext.Value, used func([]byte) bool, decode func(jsontext.Value) (record.SQLValue, error),
+) (*NamedSQLParams, error) {
+	p := &NamedSQLParams{seed: maphash.MakeSeed(), entries: make([]byte, 0, len(object))}
 	for name, v := range Members(object) {
+		if !used(name) {
+			continue
+		}
 		value, err := decode(v)
 		if err != nil {
 			return nil, err

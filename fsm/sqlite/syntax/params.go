@@ -50,6 +50,23 @@ func NamedParams(sql []byte, values NamedValues) (iter.Seq[record.SQLValue], err
 	return inOrder(params, last), nil
 }
 
+// UsedKeys returns a function that reports whether NamedParams may look up a key for any statement of sql. If a script has
+// more names than one statement can have, all keys count as used, because a set of its names would outgrow the script.
+func UsedKeys(sql []byte) func(key []byte) bool {
+	keys := map[string]bool{}
+	l := lexer{text: nocopy.String(sql)}
+	for kind, name := l.next(); kind != tokenEnd; kind, name = l.next() {
+		if kind != tokenParam {
+			continue
+		}
+		if len(keys) > 4*MaxParams {
+			return func([]byte) bool { return true }
+		}
+		keys[name], keys[name[1:]] = true, true
+	}
+	return func(key []byte) bool { return keys[string(key)] }
+}
+
 // positioned is a value with the number of its parameter.
 type positioned struct {
 	position int

@@ -13,6 +13,22 @@ func nameAsValue(key string) (record.SQLValue, bool) {
 	return record.SQLValue{Type: record.SQLText, Bytes: []byte(key)}, key != "missing" && key != ":missing"
 }
 
+func TestUsedKeys(t *testing.T) {
+	used := UsedKeys([]byte("SELECT :a, ':b', ?7; SELECT @c -- $d"))
+	for key, want := range map[string]bool{"a": true, ":a": true, "@a": false, "b": false, "7": true, "c": true, "d": false} {
+		if used([]byte(key)) != want {
+			t.Errorf("%s is used: got %t", key, !want)
+		}
+	}
+	var script []byte
+	for i := range 3 * MaxParams {
+		script = fmt.Appendf(script, "SELECT :p%d;", i)
+	}
+	if !UsedKeys(script)(fmt.Append(nil, "p", 3*MaxParams-1)) {
+		t.Error("the last parameter of a long script is not used")
+	}
+}
+
 func TestNamedParams(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SELECT 1":                    "",
