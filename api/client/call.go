@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -55,6 +54,10 @@ type call struct {
 	overloaded []*endpoint
 	// borrowed is set if the current attempt was taken from the retry budget.
 	borrowed bool
+	// excuse is the latest response in which a node has said why it cannot serve the call at the moment, and excused is the
+	// endpoint of that node. Both are nil if that endpoint has failed since.
+	excuse  *Error
+	excused *endpoint
 }
 
 // newCall begins a call, and thereby chooses its user.
@@ -321,6 +324,9 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 		k.markUnknown()
 		return giveUp
 	}
+	if e == k.excused {
+		k.excuse, k.excused = nil, nil
+	}
 	k.markDown(e, err)
 	if isHandshakeError(err) {
 		return otherNode
@@ -372,6 +378,7 @@ func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 	if !hadNoEffect(refused) {
 		k.markUnknown()
 	}
+	k.noteExcuse(e, refused)
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead:
 		k.markDown(e, refused)
@@ -445,46 +452,4 @@ func (k *call) backoff(err error, healthy bool) time.Duration {
 func doubling(first, limit time.Duration, n int) time.Duration {
 	wait := min(first<<min(n-1, 10), limit)
 	return wait/2 + rand.N(wait)
-}
-
-// finalError wraps err, the error of the last attempt, in the error that the call returns.
-func (k *call) finalError(ctx context.Context, err error) error {
-	if cause := ctx.Err(); cause != nil && !errors.Is(err, cause) {
-		err = fmt.Errorf("%w: %w", cause, err)
-	}
-	var certificate *tls.CertificateVerificationError
-	if errors.As(err, &certificate) && k.core.cfg.HTTP == nil {
-		err = fmt.Errorf("%w: set the trusted certificate authorities in Config.TLS", err)
-	}
-	var refused *Error
-	if k.unresponsive != nil && !k.core.reached.Load() && k.core.cfg.RetryFor > 0 {
-		err = fmt.Errorf("no attempt has reached a node: %w", err)
-	} else if k.attempts > 1 && !errors.As(err, &refused) {
-		err = fmt.Errorf("%w (attempt %d)", err, k.attempts)
-	}
-	if k.unknown && !k.definitive(err) {
-		err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
-	}
-	return err
-}
-
-// definitive reports whether err is the store's final decision on the write. Such an error proves that no
-// earlier attempt took effect either: all attempts share one idempotency key, so the store would have replayed
-// the result of a successful attempt.
-func (k *call) definitive(err error) bool {
-	var refused *Error
-	if !errors.As(err, &refused) || refused.fromProxy() {
-		return false
-	}
-	switch refused.Code {
-	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
-		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode, ErrDraftsMissing:
-		return false
-	// These errors depend on the settings of the node that responded. An earlier attempt may have reached a
-	// node with other settings and succeeded there.
-	case ErrPayloadTooLarge, ErrNotEnabled, ErrUnavailable, ErrIdempotencyMismatch:
-		return false
-	}
-	// An earlier attempt at a call of a set may have run another text.
-	return refused.replayed || !k.callsSet()
 }

@@ -62,7 +62,7 @@ func (s *subscription) run(ctx context.Context) (err error) {
 		}
 		// Until a node has accepted a live query, it is retried only as long as any other query.
 		if (live || errors.Is(err, ErrRateLimited)) && !s.connected && time.Now().After(openBy) {
-			return err
+			return s.withExcuse(err)
 		}
 		if !sleep(ctx, wait) {
 			return s.finalError(ctx, err)

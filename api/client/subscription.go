@@ -131,6 +131,7 @@ func (s *subscription) opened(e *endpoint, res *http.Response) error {
 		s.core.nodes.markUp(e, head.node, cluster)
 	}
 	s.connected, s.stale, s.unsupportedSince = true, isStale(head.header), time.Time{}
+	s.excuse, s.excused = nil, nil
 	s.refusals, s.hadToken = 0, s.credential != ""
 	return s.feed.opened(head, s.credential)
 }

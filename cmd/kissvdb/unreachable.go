@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/kissvdb/kissvdb/api/client"
 )
 
 // startOrName tells the user of a command with --endpoints what to do if no node answers.
@@ -34,7 +36,8 @@ func explainUnreachable(verb runner, err error) error {
 	command, asksNodes := verb.(nodeAsker)
 	failed, isRequest := errors.AsType[*url.Error](err)
 	_, explained := errors.AsType[*unreachableError](err)
-	if !asksNodes || !isRequest || explained || !failedToConnect(failed) {
+	_, answered := errors.AsType[*client.Error](err)
+	if !asksNodes || !isRequest || explained || answered || !failedToConnect(failed) {
 		return err
 	}
 	urls, remedy := command.asks()

@@ -954,6 +954,10 @@ export type Connection = {
      */
     repeats?: "answer" | "refusal" | undefined;
     /**
+     * records the error with which the node has responded
+     */
+    noteRefusal: (error: KissVDBError) => void;
+    /**
      * ends the request and the watch over it
      */
     abort: (reason: Error) => void;

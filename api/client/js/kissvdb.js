@@ -1391,13 +1391,16 @@ function occupySocket(connection, owner) {
   return { ...connection, close };
 }
 
+/** The error of a request that the client has ended itself, although its connection has not failed. */
+class Abandonment extends Error {}
+
 /** Returns the reason for abandoning a request. A page cannot tell a silent node from a lack of connections.
  *  @type {(node: Node) => Error} */
 function abandonment(node) {
-  if (!hasFewSockets(node)) return new Error('the node does not work any more');
-  return new Error('the node does not work any more, or the browser has no free connection to it: over plain HTTP, '
-    + `all tabs share six, and views, streams and live queries hold theirs (${occupiedSockets(node)} in this tab); `
-    + 'close some, or use HTTPS');
+  if (!hasFewSockets(node)) return new Abandonment('the node does not work any more');
+  return new Abandonment('the node does not work any more, or the browser has no free connection to it: '
+    + 'over plain HTTP, all tabs share six, and views, streams and live queries hold theirs '
+    + `(${occupiedSockets(node)} in this tab); close some, or use HTTPS`);
 }
 
 // The choice of a node for each attempt of a call, and the watch over that attempt.
@@ -1406,6 +1409,8 @@ function abandonment(node) {
 const MAX_STALE = '10000';
 /** How often a call is repeated because a node is stale. Only a proxy leads to a stale node again and again. */
 const MAX_DETOURS = 8;
+/** Error codes with which a node that responds explains why it cannot serve a call at the moment. */
+const NOT_SERVING = ['no_leader', 'stale_read', 'overloaded', 'rate_limited'];
 
 /** Ends an attempt that has met a stale node and has had no effect. The caller continues with `Route.detour`. */
 const STALE = new Error('the node is stale');
@@ -1422,6 +1427,7 @@ const STALE = new Error('the node is stale');
  * @property {AbortSignal} signal
  * @property {'answer' | 'refusal'} [repeats] what is repeated if it comes from a stale node: any response, or only the
  *   refusal that Kiss-Max-Stale causes
+ * @property {(error: KissVDBError) => void} noteRefusal records the error with which the node has responded
  * @property {(reason: Error) => void} abort ends the request and the watch over it
  * @property {() => void} close
  */
@@ -1439,6 +1445,8 @@ class Route {
   detours = 0;
   /** @type {Node[]} The nodes that have had too much work for this call. */
   #overloaded = [];
+  /** @type {{node: Node, error: KissVDBError} | undefined} */
+  #excuse;
 
   /**
    * @param {Caller} caller
@@ -1448,6 +1456,9 @@ class Route {
     this.#caller = caller;
     this.#purpose = purpose;
   }
+
+  /** The latest error in NOT_SERVING, unless the connection to its node has failed since. */
+  get excuse() { return this.#excuse?.error; }
 
   get #asksAboutNode() { return this.#purpose === 'status' || this.#purpose === 'discovery'; }
 
@@ -1506,7 +1517,10 @@ class Route {
       close();
       controller.abort(reason);
     };
-    return { node, signal: controller.signal, repeats: this.#repeats(node), abort, close };
+    const noteRefusal = (/** @type {KissVDBError} */ error) => {
+      if (NOT_SERVING.includes(error.code)) this.#excuse = { node, error };
+    };
+    return { node, signal: controller.signal, repeats: this.#repeats(node), noteRefusal, abort, close };
   }
 
   /** @param {number} failures */
@@ -1550,6 +1564,13 @@ class Route {
   restart() {
     this.#failed = [];
     this.detours = 0;
+    this.#excuse = undefined;
+  }
+
+  /** Records that an attempt at a node has ended without its response.
+   *  @type {(node: Node, cause: unknown) => void} */
+  noteSilence(node, cause) {
+    if (this.#excuse?.node === node && !(cause instanceof Abandonment)) this.#excuse = undefined;
   }
 
   /** Records that a node has had too much work for the call.
@@ -1951,7 +1972,7 @@ class Caller {
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
    */
-  async attempt({ node, signal, repeats }, { target, init }, fetcher, step) {
+  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step) {
     const response = await fetcher(node.url + target, { ...init, signal });
     const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
@@ -1962,16 +1983,19 @@ class Caller {
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.nodes.skew = date - Date.now();
     if (response.ok || stale) this.learn();
-    if (stale && repeats === 'answer') {
+    const repeated = stale && repeats === 'answer';
+    if (response.ok && !repeated) return response;
+    if (response.ok) {
       response.body?.cancel().catch(() => {});
       throw STALE;
     }
-    if (response.ok) return response;
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
-    throw stale && repeats && error.code === 'stale_read' ? STALE : error;
+    if (stale && repeats && error.code === 'stale_read') throw STALE;
+    noteRefusal(error);
+    throw repeated ? STALE : error;
   }
 
   /** Records the offset of a response. A node that has not joined a cluster leaves the session as it is.
@@ -2028,6 +2052,7 @@ class Caller {
       unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
       if (!unknown) call.group?.retract();
+      if (error.code === 'unreachable') route.noteSilence(node, cause);
       const outage = NOT_CONNECTED.includes(reason) || ['no_leader', 'stale_read'].includes(error.code);
       if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
@@ -2043,14 +2068,20 @@ class Caller {
         await sleep(backoff, waiting);
         if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
       }
-      const mayHaveOtherText = callsSet && !REPLAYED.has(error); // An earlier attempt may have run an earlier text.
-      if (unknown && (error.retryable || fromProxy || mayHaveOtherText || INCONCLUSIVE.includes(error.code))) {
-        const message = `the write may have taken effect: ${error.message}`;
-        throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
-      }
-      throw error;
+      // If the last attempt got no response, the answer of a node that still runs says more.
+      throw finalError(error.code === 'unreachable' ? route.excuse ?? error : error, unknown, callsSet);
     };
   }
+}
+
+/** Returns the error of a call that ends with `error`, given whether an attempt may have taken effect.
+ *  @type {(error: KissVDBError, unknown: boolean, callsSet: boolean) => KissVDBError} */
+function finalError(error, unknown, callsSet) {
+  const mayHaveOtherText = callsSet && !REPLAYED.has(error); // An earlier attempt may have run an earlier text.
+  const inconclusive = error.retryable || error instanceof ProxyError || INCONCLUSIVE.includes(error.code);
+  if (!unknown || !(inconclusive || mayHaveOtherText)) return error;
+  const message = `the write may have taken effect: ${error.message}`;
+  return new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
 }
 
 /**

@@ -279,7 +279,7 @@ export class Caller {
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
    */
-  async attempt({ node, signal, repeats }, { target, init }, fetcher, step) {
+  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step) {
     const response = await fetcher(node.url + target, { ...init, signal });
     const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
@@ -290,16 +290,19 @@ export class Caller {
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.nodes.skew = date - Date.now();
     if (response.ok || stale) this.learn();
-    if (stale && repeats === 'answer') {
+    const repeated = stale && repeats === 'answer';
+    if (response.ok && !repeated) return response;
+    if (response.ok) {
       response.body?.cancel().catch(() => {});
       throw STALE;
     }
-    if (response.ok) return response;
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
-    throw stale && repeats && error.code === 'stale_read' ? STALE : error;
+    if (stale && repeats && error.code === 'stale_read') throw STALE;
+    noteRefusal(error);
+    throw repeated ? STALE : error;
   }
 
   /** Records the offset of a response. A node that has not joined a cluster leaves the session as it is.
@@ -356,6 +359,7 @@ export class Caller {
       unknown ||= writes && !(fromProxy && error.refused) && !NOT_CONNECTED.includes(reason)
         && ['unreachable', 'timeout', 'internal'].includes(error.code);
       if (!unknown) call.group?.retract();
+      if (error.code === 'unreachable') route.noteSilence(node, cause);
       const outage = NOT_CONNECTED.includes(reason) || ['no_leader', 'stale_read'].includes(error.code);
       if (attempts === 1 || !outage) patience.renew();
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
@@ -371,14 +375,20 @@ export class Caller {
         await sleep(backoff, waiting);
         if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
       }
-      const mayHaveOtherText = callsSet && !REPLAYED.has(error); // An earlier attempt may have run an earlier text.
-      if (unknown && (error.retryable || fromProxy || mayHaveOtherText || INCONCLUSIVE.includes(error.code))) {
-        const message = `the write may have taken effect: ${error.message}`;
-        throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
-      }
-      throw error;
+      // If the last attempt got no response, the answer of a node that still runs says more.
+      throw finalError(error.code === 'unreachable' ? route.excuse ?? error : error, unknown, callsSet);
     };
   }
+}
+
+/** Returns the error of a call that ends with `error`, given whether an attempt may have taken effect.
+ *  @type {(error: KissVDBError, unknown: boolean, callsSet: boolean) => KissVDBError} */
+function finalError(error, unknown, callsSet) {
+  const mayHaveOtherText = callsSet && !REPLAYED.has(error); // An earlier attempt may have run an earlier text.
+  const inconclusive = error.retryable || error instanceof ProxyError || INCONCLUSIVE.includes(error.code);
+  if (!unknown || !(inconclusive || mayHaveOtherText)) return error;
+  const message = `the write may have taken effect: ${error.message}`;
+  return new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
 }
 
 /**

@@ -1,15 +1,18 @@
 // The choice of a node for each attempt of a call, and the watch over that attempt.
 
-import { abandonment, occupiedSockets, occupySocket } from './sockets.js';
+import { Abandonment, abandonment, occupiedSockets, occupySocket } from './sockets.js';
 import { abortable } from './wait.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./error.js').KissVDBError} KissVDBError */
 /** @typedef {import('./nodes.js').Node} Node */
 
 /** The lowest bound on staleness that the nodes apply, in ms. Every stale node exceeds it. */
 const MAX_STALE = '10000';
 /** How often a call is repeated because a node is stale. Only a proxy leads to a stale node again and again. */
 const MAX_DETOURS = 8;
+/** Error codes with which a node that responds explains why it cannot serve a call at the moment. */
+const NOT_SERVING = ['no_leader', 'stale_read', 'overloaded', 'rate_limited'];
 
 /** Ends an attempt that has met a stale node and has had no effect. The caller continues with `Route.detour`. */
 export const STALE = new Error('the node is stale');
@@ -26,6 +29,7 @@ export const STALE = new Error('the node is stale');
  * @property {AbortSignal} signal
  * @property {'answer' | 'refusal'} [repeats] what is repeated if it comes from a stale node: any response, or only the
  *   refusal that Kiss-Max-Stale causes
+ * @property {(error: KissVDBError) => void} noteRefusal records the error with which the node has responded
  * @property {(reason: Error) => void} abort ends the request and the watch over it
  * @property {() => void} close
  */
@@ -43,6 +47,8 @@ export class Route {
   detours = 0;
   /** @type {Node[]} The nodes that have had too much work for this call. */
   #overloaded = [];
+  /** @type {{node: Node, error: KissVDBError} | undefined} */
+  #excuse;
 
   /**
    * @param {Caller} caller
@@ -52,6 +58,9 @@ export class Route {
     this.#caller = caller;
     this.#purpose = purpose;
   }
+
+  /** The latest error in NOT_SERVING, unless the connection to its node has failed since. */
+  get excuse() { return this.#excuse?.error; }
 
   get #asksAboutNode() { return this.#purpose === 'status' || this.#purpose === 'discovery'; }
 
@@ -110,7 +119,10 @@ export class Route {
       close();
       controller.abort(reason);
     };
-    return { node, signal: controller.signal, repeats: this.#repeats(node), abort, close };
+    const noteRefusal = (/** @type {KissVDBError} */ error) => {
+      if (NOT_SERVING.includes(error.code)) this.#excuse = { node, error };
+    };
+    return { node, signal: controller.signal, repeats: this.#repeats(node), noteRefusal, abort, close };
   }
 
   /** @param {number} failures */
@@ -154,6 +166,13 @@ export class Route {
   restart() {
     this.#failed = [];
     this.detours = 0;
+    this.#excuse = undefined;
+  }
+
+  /** Records that an attempt at a node has ended without its response.
+   *  @type {(node: Node, cause: unknown) => void} */
+  noteSilence(node, cause) {
+    if (this.#excuse?.node === node && !(cause instanceof Abandonment)) this.#excuse = undefined;
   }
 
   /** Records that a node has had too much work for the call.

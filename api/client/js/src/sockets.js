@@ -51,11 +51,14 @@ export function occupySocket(connection, owner) {
   return { ...connection, close };
 }
 
+/** The error of a request that the client has ended itself, although its connection has not failed. */
+export class Abandonment extends Error {}
+
 /** Returns the reason for abandoning a request. A page cannot tell a silent node from a lack of connections.
  *  @type {(node: Node) => Error} */
 export function abandonment(node) {
-  if (!hasFewSockets(node)) return new Error('the node does not work any more');
-  return new Error('the node does not work any more, or the browser has no free connection to it: over plain HTTP, '
-    + `all tabs share six, and views, streams and live queries hold theirs (${occupiedSockets(node)} in this tab); `
-    + 'close some, or use HTTPS');
+  if (!hasFewSockets(node)) return new Abandonment('the node does not work any more');
+  return new Abandonment('the node does not work any more, or the browser has no free connection to it: '
+    + 'over plain HTTP, all tabs share six, and views, streams and live queries hold theirs '
+    + `(${occupiedSockets(node)} in this tab); close some, or use HTTPS`);
 }

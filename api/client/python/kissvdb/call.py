@@ -99,6 +99,9 @@ INCONCLUSIVE = {
     "idempotency_mismatch",
 }
 
+# Error codes with which a node that responds explains why it cannot serve a call at the moment.
+NOT_SERVING = {"no_leader", "stale_read", "overloaded", "rate_limited"}
+
 
 def proxy_refused(status: int) -> bool:
     """Report whether a proxy's status code proves that it did not forward the request."""
@@ -133,6 +136,8 @@ class Call:
         # The endpoint of each attempt that failed before the client had reached any node.
         self._unresponsive: List[Endpoint] = []
         self._limited: Optional[Endpoint] = None  # the endpoint that rate-limited the last attempt
+        # The latest error in NOT_SERVING with its endpoint, unless that endpoint has failed since.
+        self._excuse: Optional[Tuple[Endpoint, Error]] = None
         self._headers: Mapping[str, str] = {}  # the headers of the last response
         self._watchdog: Optional[Watchdog] = None  # the watchdog of the last attempt
 
@@ -318,6 +323,8 @@ class Call:
         if self.insistence.active and is_stale(response.headers) and (refused or self.local):
             self._headers = {}  # Its Retry-After does not apply to other nodes.
             raise StaleNode(node)
+        if node:
+            self._excuse = (e, error) if error and error.code in NOT_SERVING else None
         if error:
             raise error
         if self.options.only is None:
@@ -395,7 +402,12 @@ class Call:
         self._give_up(e, error)
 
     def _give_up(self, e: Endpoint, error: Union[Error, OSError]) -> NoReturn:
-        """Raise the error of a call whose last attempt has failed with `error`."""
+        """Raise the error of a call whose last attempt has failed with `error`.
+
+        If that attempt got no response, the answer of a node that still runs says more.
+        """
+        if self._excuse and not isinstance(error, Error) and not _untrusted(error):
+            error = self._excuse[1]
         if self._unknown and (_inconclusive(error) or self._may_have_other_text()):
             message = f"the write may have taken effect: {error}"
             raise UnknownOutcome("unknown_outcome", message) from error
@@ -415,6 +427,8 @@ class Call:
             self._mark_unknown()
         if isinstance(error, DeadlineExceeded):
             return False
+        if self._excuse and self._excuse[0] is e:
+            self._excuse = None
         self._mark_down(e, error)
         if _untrusted(error):
             return self._can_fail_over()
