@@ -28,6 +28,10 @@ const (
 	devReadyPoll = 50 * time.Millisecond
 )
 
+// ignoredBind is shown if BIND_ADDR asks for more than loopback, as it does in the image.
+const ignoredBind = "These nodes listen only on loopback, and ignore BIND_ADDR. If they run in a container, its host cannot\n" +
+	"reach them: use kissvdb serve or docker-compose.yml instead.\n"
+
 // devCommand runs a cluster of separate processes on this machine.
 type devCommand struct {
 	Nodes     int64  `default:"3" max:"9" help:"Number of nodes."`
@@ -44,7 +48,7 @@ type devCommand struct {
 // Help returns the long text of --help.
 func (*devCommand) Help() string {
 	return "Starts each node as a separate process, so that you can kill one, and stops all of them on Ctrl-C. " +
-		"Other settings come from environment variables. Example:\n\n" +
+		"The nodes listen only on loopback. Other settings come from environment variables. Example:\n\n" +
 		"  kissvdb dev --ephemeral"
 }
 
@@ -353,6 +357,9 @@ func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes [
 	fmt.Fprintf(&text, "\nThe cluster is ready; its data is in %s.\n\n", c.DataDir)
 	for _, node := range nodes {
 		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.PID())
+	}
+	if bind := newEnvironment(p.Environ)["BIND_ADDR"]; bind != "" && !isLoopback(bind) {
+		text.WriteString("\n" + ignoredBind)
 	}
 	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n"+
 		"  curl -N%s '%s/v1/stream?since=%d'\n",

@@ -24,7 +24,7 @@ var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid 
 // including the restarted one.
 func TestDev(t *testing.T) {
 	port := freePorts(t, 3)
-	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "CLUSTER_BIND=127.0.0.1:1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
+	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "BIND_ADDR=0.0.0.0", "CLUSTER_BIND=127.0.0.1:1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
 	testenv.Eventually(t, "greeting", func() bool {
 		if dev.ended() {
 			t.Fatalf("exit %d", dev.code)
@@ -35,6 +35,9 @@ func TestDev(t *testing.T) {
 	nodes := nodeLine.FindAllStringSubmatch(greeting, -1)
 	if len(nodes) != 3 || strings.Count(greeting, "  curl ") != 3 || strings.Contains(greeting, "the-key") {
 		t.Fatalf("the greeting is not what it should be:\n%s", greeting)
+	}
+	if !strings.Contains(greeting, "only on loopback, and ignore BIND_ADDR") {
+		t.Errorf("the greeting does not mention BIND_ADDR:\n%s", greeting)
 	}
 	if stdout, stderr, code := runOnce("verify", "--port", nodes[1][2], "--api-key", "the-key"); code != exitOK || strings.Count(stdout, "equal") != 3 {
 		t.Errorf("verify: exit %d, %q, %q", code, stdout, stderr)
