@@ -79,7 +79,7 @@ func (s *Settings) checkData() error {
 	}
 	if s.BackupTo != "" {
 		if err := s.target(s.BackupTo).Check(); err != nil {
-			return &usageError{"BACKUP_TO (--backup-to)", err.Error()}
+			return unusableFile("BACKUP_TO (--backup-to)", err)
 		}
 	}
 	return nil

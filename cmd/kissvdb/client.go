@@ -111,7 +111,7 @@ func (t *Target) dialTLS() (dialer, error) {
 	if t.TLSCert != "" {
 		text, err := authority.ReadPEM(string(t.TLSCert))
 		if err != nil {
-			return nil, &usageError{"TLS_CERT (--tls-cert)", err.Error()}
+			return nil, unusableFile("TLS_CERT (--tls-cert)", err)
 		}
 		block, _ := pem.Decode(text)
 		if block == nil {
@@ -123,7 +123,7 @@ func (t *Target) dialTLS() (dialer, error) {
 	if t.TLSCA != "" {
 		text, err := authority.ReadPEM(string(t.TLSCA))
 		if err != nil {
-			return nil, &usageError{"TLS_CA (--tls-ca)", err.Error()}
+			return nil, unusableFile("TLS_CA (--tls-ca)", err)
 		}
 		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(text) {
 			return nil, &usageError{"TLS_CA (--tls-ca)", "holds no certificate"}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/internal/permission"
 )
 
 // usageError is an invalid command line or environment. Its text is one line with the
@@ -32,6 +33,11 @@ func (e *usageError) Error() string {
 		return e.reason
 	}
 	return e.setting + ": " + e.reason
+}
+
+// unusableFile returns the usage error for a setting whose file has failed with err.
+func unusableFile(setting string, err error) error {
+	return &usageError{setting, permission.Explain(err).Error()}
 }
 
 // fromEnvironment pairs the unparsed value of an environment variable with its name, so that a parse error

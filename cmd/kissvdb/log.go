@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"strings"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/permission"
 )
 
 // newLogger returns a logger that writes messages of the given level and above to w.
 func newLogger(w io.Writer, level LogLevel, format LogFormat) *slog.Logger {
-	options := slog.HandlerOptions{Level: slog.Level(level)}
+	options := slog.HandlerOptions{Level: slog.Level(level), ReplaceAttr: explainedAttr}
 	if format != logJSON {
 		return slog.New(slog.NewTextHandler(w, &options))
 	}
@@ -20,7 +22,15 @@ func newLogger(w io.Writer, level LogLevel, format LogFormat) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(w, &options))
 }
 
-// readableAttr is the ReplaceAttr hook of the JSON log. It formats durations and fmt.Stringer values as the
+// explainedAttr is the ReplaceAttr hook of the text log. It adds the remedy to an error about the permissions of a file.
+func explainedAttr(_ []string, a slog.Attr) slog.Attr {
+	if err, ok := a.Value.Any().(error); ok {
+		a.Value = slog.AnyValue(permission.Explain(err))
+	}
+	return a
+}
+
+// readableAttr is the ReplaceAttr hook of the JSON log. It formats errors, durations and fmt.Stringer values as the
 // text log does, and gives levelCritical the name "CRITICAL".
 func readableAttr(_ []string, a slog.Attr) slog.Attr {
 	switch value := a.Value.Any().(type) {
@@ -30,7 +40,8 @@ func readableAttr(_ []string, a slog.Attr) slog.Attr {
 		}
 	case time.Duration:
 		a.Value = slog.StringValue(value.String())
-	case error: // the JSON handler already formats errors
+	case error:
+		return explainedAttr(nil, a)
 	case fmt.Stringer:
 		if a.Value.Kind() == slog.KindAny {
 			a.Value = slog.StringValue(value.String())

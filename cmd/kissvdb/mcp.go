@@ -56,7 +56,7 @@ func (c *mcpCommand) credential() (string, error) {
 	}
 	text, err := os.ReadFile(string(c.TokenFile))
 	if err != nil {
-		return "", &usageError{"--token-file", err.Error()}
+		return "", unusableFile("--token-file", err)
 	}
 	token := strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
 	if token == "" || strings.ContainsFunc(token, isControl) {

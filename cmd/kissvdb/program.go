@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
+	"github.com/kissvdb/kissvdb/internal/permission"
 )
 
 // Program represents one invocation of kissvdb. It holds the arguments, environment and standard streams
@@ -48,7 +49,7 @@ func (p *Program) Run(ctx context.Context) int {
 		// The subprocess has already reported its own error.
 		return failed.Status
 	}
-	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(err), isControl), "; "))
+	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(permission.Explain(err)), isControl), "; "))
 	code := exitCode(verb, err)
 	if code == exitUnavailable && ctx.Err() != nil {
 		// The command was interrupted, which does not mean that the cluster is unavailable.

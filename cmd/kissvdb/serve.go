@@ -323,7 +323,7 @@ func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	}
 	pair, err := keypair.Open(log, nil, string(c.TLSCert), string(c.TLSKey))
 	if err != nil {
-		return nil, &usageError{"TLS_CERT, TLS_KEY", err.Error()}
+		return nil, unusableFile("TLS_CERT, TLS_KEY", err)
 	}
 	return pair, nil
 }
@@ -336,7 +336,7 @@ func (c *serveCommand) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	check := func(credentials node.Credentials) error { return credentials.Check(string(c.NodeID)) }
 	pair, err := keypair.Open(log, check, string(c.ClusterTLSCert), string(c.ClusterTLSKey), string(c.ClusterTLSCA))
 	if err != nil {
-		return nil, &usageError{peerTLS, err.Error()}
+		return nil, unusableFile(peerTLS, err)
 	}
 	return pair, nil
 }

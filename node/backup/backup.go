@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/permission"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/host"
 )
@@ -148,7 +149,7 @@ func (s *Service) List(ctx context.Context) (*Listing, error) {
 	}
 	saved, err := listBackups(ctx, s.cfg.To)
 	if err != nil {
-		l.Error = err.Error()
+		l.Error = permission.Explain(err).Error()
 	}
 	// A non-nil slice makes an empty list appear as [] in JSON.
 	l.Backups = append([]archive.Saved{}, saved...)
@@ -186,7 +187,7 @@ func (s *Service) request() {
 // requestFailure returns why the last attempt at a requested backup has failed, or an empty string if it has not.
 func (s *Service) requestFailure() string {
 	if err := s.lastErr.Load(); err != nil {
-		return (*err).Error()
+		return permission.Explain(*err).Error()
 	}
 	return ""
 }

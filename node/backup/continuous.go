@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/permission"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/host"
@@ -150,7 +151,8 @@ func (c *continuous) run(ctx context.Context) {
 			w = nil
 		}
 		if err != nil && ctx.Err() == nil {
-			c.progress.update(func(p *Progress) { p.Error = err.Error() })
+			reason := permission.Explain(err).Error()
+			c.progress.update(func(p *Progress) { p.Error = reason })
 		}
 	}
 	if w != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/permission"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
@@ -316,7 +317,7 @@ func (w *writer) pollFull() {
 	w.full = nil
 	if err != nil {
 		w.fullAt, w.nextFull = 0, time.Now().Add(w.cfg.retryDelay())
-		w.progress.endFull(err.Error())
+		w.progress.endFull(permission.Explain(err).Error())
 		return
 	}
 	w.restorable, w.origin, w.nextFull = w.at > 0, nil, time.Now().Add(w.cfg.Interval)
