@@ -23,7 +23,7 @@ type table struct {
 	isCopy     bool   // It has received the rows of an older table.
 	formerName string // its name before it was renamed, unless it is a copy
 	scratch    bool   // It was created with foreign keys off, and is not the copy of a table that is gone.
-	held       bool   // Its next drop is refused.
+	heldFor    string // the target of its failed copy, if its next drop is refused
 	setAside   bool   // It got its name while the connection asked for legacy_alter_table.
 }
 
@@ -75,10 +75,12 @@ func (r *Rebuilds) noteCopy(s *Statement, err error, keysOff bool) {
 	for _, name := range s.sources() {
 		switch t, target := r.table(name), r.table(s.target()); {
 		case t.creation >= target.creation:
-		case err == nil:
-			t.copy, t.held, target.isCopy = s.target(), false, true
-		default:
-			t.copy, t.held = "", r.HoldsAll || keysOff && (IsKeyError(err) || !t.scratch)
+		case err != nil && (r.HoldsAll || keysOff && (IsKeyError(err) || !t.scratch)):
+			t.copy, t.heldFor = "", s.target()
+		case err != nil:
+			t.copy = ""
+		case t.heldFor == s.target() || r.table(t.heldFor).creation == 0: // A copy into a third table is no second attempt.
+			t.copy, t.heldFor, target.isCopy = s.target(), "", true
 		}
 	}
 }
@@ -92,8 +94,8 @@ func (r *Rebuilds) CheckDrops(request []Statement) error {
 		}
 		name := s.tableAfter("TABLE")
 		reads := func(s Statement) bool { return slices.Contains(s.sources(), name) }
-		if t := r.table(name); t.held && !slices.ContainsFunc(request, reads) {
-			t.held = false
+		if t := r.table(name); t.heldFor != "" && !slices.ContainsFunc(request, reads) {
+			t.heldFor = ""
 			return fmt.Errorf(NotCopied, s.SQL)
 		}
 	}

@@ -65,7 +65,7 @@ export class LibsqlClient {
     /** Runs statements in one transaction. A batch that only reads takes the write lock only in the mode `write`.
      *  @type {(statements: (InStatement | [string, InArgs?])[], mode?: TransactionMode) => Promise<ResultSet[]>} */
     batch(statements: (InStatement | [string, (InArgs | undefined)?])[], mode?: TransactionMode | undefined): Promise<ResultSet[]>;
-    /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit checks all rows.
+    /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit refuses orphans.
      *  @type {(statements: (InStatement | [string, InArgs?])[]) => Promise<ResultSet[]>} */
     migrate(statements: (InStatement | [string, (InArgs | undefined)?])[]): Promise<ResultSet[]>;
     /** Begins a transaction. The caller must commit it, roll it back or close it.

@@ -72,7 +72,7 @@ export class LibsqlClient {
     });
   }
 
-  /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit checks all rows.
+  /** Like `batch`, but with foreign keys off, so that a drop keeps the child rows. The commit refuses orphans.
    *  @type {(statements: (InStatement | [string, InArgs?])[]) => Promise<ResultSet[]>} */
   async migrate(statements) {
     const { intMode } = this.#database, prepared = prepareAll(statements, intMode), connection = this.#connect();

@@ -18,7 +18,7 @@ export class Rebuilds {
   #creations = 0;
   /** What the client has done to each table, as in internal/sqltext/rebuild.go.
    *  @type {Record<string, {creation: number, copy?: string, formerName?: string, isCopy?: boolean, scratch?: boolean,
-   *    held?: boolean, setAside?: boolean}>} */
+   *    heldFor?: string, setAside?: boolean}>} */
   #tables = Object.create(null);
 
   /** @param {string} name */
@@ -30,8 +30,9 @@ export class Rebuilds {
     const { verb, name, newName, sources } = parseChange(write), table = this.#table(name);
     if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
     for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
+      if (!error && source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
       source.copy = error ? undefined : name;
-      source.held = !!error && keysOff && (isKeyError(error) || !source.scratch);
+      source.heldFor = error && keysOff && (isKeyError(error) || !source.scratch) ? name : '';
       table.isCopy ||= !error;
     }
     if (verb === 'DROP' && isKeyError(error) && !error.message.endsWith(REMEDY)) error.message += `: ${REMEDY}`;
@@ -46,9 +47,9 @@ export class Rebuilds {
   checkDrops(writes, keysOff) {
     const changes = writes.map(parseChange);
     const drops = changes.filter(({ verb }) => verb === 'DROP').map(({ name }) => name);
-    const held = drops.find(name => this.#table(name).held && !changes.some(({ sources }) => sources.includes(name)));
+    const held = drops.find(name => this.#table(name).heldFor && !changes.some(({ sources }) => sources.includes(name)));
     if (!held) return keysOff || drops.some(name => this.#table(name).setAside);
-    this.#table(held).held = false;
+    this.#table(held).heldFor = '';
     throw refusal(`DROP TABLE ${held} was not run, because copying the table's rows has failed: `
       + 'copy them first, or repeat the statement to discard them');
   }

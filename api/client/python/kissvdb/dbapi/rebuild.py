@@ -33,7 +33,7 @@ class _Table:
     former_name: str = ""  # its name before it was renamed, unless it is a copy
     is_copy: bool = False  # It has received an older table's rows.
     scratch: bool = False  # It was created with keys off, and is no copy of a table that is gone.
-    held: bool = False  # Its next drop is refused.
+    held_for: str = ""  # the target of its failed copy, if its next drop is refused
     set_aside: bool = False  # It got its name while the program asked for legacy_alter_table.
 
 
@@ -60,9 +60,11 @@ class Rebuilds:
             table.creation, table.scratch = self._creations, keys_off and ok
         for start in (i + 1 for i, word in enumerate(words) if word in ("FROM", "JOIN")):
             original = self._tables[_name_at(start, words)]
-            if name and original.creation < table.creation:
+            detour = ok and original.held_for != name and self._tables[original.held_for].creation
+            if name and original.creation < table.creation and not detour:
                 needed = not original.scratch or bool(_KEY_ERROR.search(error or ""))
-                original.copy, original.held = name if ok else "", not ok and keys_off and needed
+                original.copy = name if ok else ""
+                original.held_for = name if not ok and keys_off and needed else ""
                 table.is_copy |= ok
         if ok and _renames(words):
             former = "" if self._tables.pop(name).is_copy else name
@@ -72,8 +74,8 @@ class Rebuilds:
 
     def check_drop(self, drop: Statement) -> None:
         """Refuse, once for each failure, to drop a table whose copy has failed."""
-        if self._tables[_table(drop)].held:
-            self._tables[_table(drop)].held = False
+        if self._tables[_table(drop)].held_for:
+            self._tables[_table(drop)].held_for = ""
             raise sqlite3.OperationalError(
                 f"{drop.sql} was not run, because copying the table's rows has failed: "
                 "copy them first, or repeat the statement to discard them"

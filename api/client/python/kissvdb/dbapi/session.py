@@ -174,6 +174,7 @@ class Session:
             return self._runner.run(self._statements.query(body))
         except Error as error:
             if statement.verb != "WITH" or error.sqlite_code != "SQLITE_READONLY":
+                self._rebuilds.note(statement.sql, str(error), self._foreign_keys is False)
                 raise
         return self._write_one(statement, body)
 
