@@ -2784,8 +2784,8 @@ paths:
 
         `PRAGMA foreign_keys=OFF` also keeps `DROP TABLE` from changing child rows on the credential's other streams, for
         an hour or until an `ON` that follows the drop of a parent. Its own stream's `ON` also ends it if no table was copied
-        or dropped, and no other stream has sent `OFF`. No `ON` ends it while a copied table awaits its drop, and neither does a
-        request with both pragmas but no write. A drop is not protected if its stream has never sent `OFF`, and its request has
+        or dropped, and no other stream has sent `OFF`. No `ON` ends it while a copied table awaits its drop, and a stream
+        that sends both pragmas but no write changes nothing. A drop is not protected if its stream has never sent `OFF`, and its request has
         `ON` and a copy of the table before it, and no rename. The cluster remembers the pragma in a key that begins with
         `_kissvdb.libsql:`, unless the credential only reads or the same request turns it on again. If that key cannot be
         written, the whole request fails and its stream is closed. The status is 504 if statements may have taken effect.

@@ -231,7 +231,8 @@ func (b *batchRun) gather(
 		if st.Verb != syntax.VerbWrite {
 			return group, st, nil
 		}
-		if last := group[len(group)-1]; last != nil && (b.s.runsAlone(last) || b.s.runsAlone(st)) {
+		dropsRunAlone := b.s.memory.current != nil && !b.s.keysAreOff() // See execProtected.
+		if last := group[len(group)-1]; dropsRunAlone && last != nil && (last.drops != nil || st.drops != nil) {
 			break
 		}
 		group = append(group, st)

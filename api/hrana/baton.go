@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"math"
-	"math/rand/v2"
 
 	"github.com/go-json-experiment/json"
 
@@ -31,7 +29,7 @@ const (
 // Nodes refuse a baton with an unknown member, so an added member would break streams during an upgrade.
 type state struct {
 	// Requests counts the requests of the stream, so that the encoded state (the baton) differs from one
-	// response to the next. Its upper half holds the stream's id, and its lower half also the bit defersKeys.
+	// response to the next. Its upper half holds the stream's id, and its lower half also some flags.
 	Requests       uint64           `json:"n"`
 	Stored         map[int32][]byte `json:"sql,omitempty"`
 	ForeignKeysOff bool             `json:"foreign_keys_off,omitzero"`
@@ -42,18 +40,14 @@ type state struct {
 	Tx           transaction `json:"tx,omitzero"`
 }
 
-// defersKeys is set in Requests while PRAGMA defer_foreign_keys waits for the stream's next transaction.
-const defersKeys = 1 << 31
+const (
+	defersKeys = 1 << (31 - iota) // PRAGMA defer_foreign_keys waits for the stream's next transaction.
+	isIdle                        // The stream has turned foreign keys off, and has sent no write since.
+	hasCopied                     // The stream has filled a table from a query.
+)
 
 // id returns the number by which a reminder knows the stream, or 0 if the stream has none.
 func (st *state) id() uint32 { return uint32(st.Requests >> 32) }
-
-// assignID gives the stream an id, unless it has one.
-func (st *state) assignID() {
-	if st.id() == 0 {
-		st.Requests |= (1 + rand.Uint64N(math.MaxInt32)) << 32
-	}
-}
 
 // transaction describes the transaction that is open from the client's point of view.
 type transaction struct {

@@ -3,6 +3,7 @@ package hrana
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -36,6 +37,9 @@ func (st *state) keysAreOff() bool { return st.ForeignKeysOff || st.Tx.ForeignKe
 // tools send it there, so it holds until the end of the transaction unless the stream has turned foreign keys off.
 func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
 	s.sentOn, s.sentOff = st.On, s.sentOff || !st.On
+	if !st.On && !s.keysAreOff() {
+		s.Requests |= isIdle
+	}
 	switch {
 	case s.Tx.ID == "":
 		s.ForeignKeysOff = !st.On
@@ -76,8 +80,8 @@ func (s *stream) remember(ctx context.Context) error {
 	if s.noteOutcome(err) != nil {
 		return err
 	}
-	if !s.endsWithClose {
-		s.assignID()
+	if !s.endsWithClose && s.id() == 0 {
+		s.Requests |= (1 + rand.Uint64N(1<<31-1)) << 32
 	}
 	s.memory.turnOff(now, s.id(), s.Tx.ID != "")
 	return nil
@@ -89,19 +93,20 @@ func (s *stream) forget(ctx context.Context) {
 	if s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
 		return
 	}
-	awaitsDrop := len(s.memory.current.Copies) > 0
+	awaitsDrop := len(s.memory.current.Copies) > 0 && s.Requests&isIdle == 0
 	if awaitsDrop { // The copy may have been rolled back, or dropped by other means.
 		now, err := s.db.schema(ctx, s.Tx.ID)
 		awaitsDrop = err != nil || s.memory.edit().awaitsDrop(now)
 	}
-	s.memory.turnOn(s.id(), s.Tx.ID != "", awaitsDrop)
+	s.memory.turnOn(s.id(), s.Tx.ID != "", awaitsDrop, s.Requests&isIdle != 0)
+	s.Requests &^= isIdle
 }
 
-// saveReminder is called at the end of a request. If it fails, the whole request must fail, because a client that took
-// its pragma for accepted would go on to drop tables.
+// saveReminder is called at the end of a request. If it cannot store a pragma, the whole request must fail, because a
+// client that took its pragma for accepted would go on to drop tables.
 func (s *stream) saveReminder(ctx context.Context) error {
 	err := s.memory.save(ctx, &s.db)
-	if err == nil {
+	if err == nil || !s.memory.fresh {
 		return nil
 	}
 	s.close(ctx)
@@ -120,7 +125,12 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 		return nil, s.db.ReadOnly
 	case !s.ForeignKeysOff:
 	case s.Tx.ID == "":
-		return s.execWithKeysOff(ctx, statements)
+		results, err := s.execAfter(ctx, foreignKeysOff, statements...)
+		// In the middle of a rebuild, a parent may lack the unique index that makes its children's keys valid.
+		if sqltext.IsKeyError(err) && !slices.ContainsFunc(statements, mayChangeRows) {
+			return s.execAfter(ctx, foreignKeysUnchecked, statements...)
+		}
+		return results, err
 	default:
 		// Sending the pragma at BEGIN would have taken the write lock too early.
 		if err := s.switchKeys(ctx, foreignKeysOff, false); err != nil {
@@ -131,23 +141,10 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 	return results, s.noteOutcome(err)
 }
 
-// execWithKeysOff runs statements outside a transaction. In the middle of a rebuild, a parent may lack the unique index
-// that makes its children's keys valid, so the check of foreign keys does not stop the steps that change no rows.
-func (s *stream) execWithKeysOff(ctx context.Context, statements []record.SQLStatement) ([]record.SQLResult, error) {
-	results, err := s.execAfter(ctx, foreignKeysOff, statements...)
-	if sqltext.IsKeyError(err) && !slices.ContainsFunc(statements, mayChangeRows) {
-		return s.execAfter(ctx, foreignKeysUnchecked, statements...)
-	}
-	return results, err
-}
-
 // mayChangeRows reports whether st may change the rows of an existing table.
 func mayChangeRows(st record.SQLStatement) bool {
 	c := syntax.ParseChange(string(st.SQL))
-	if c.Op == syntax.OpDrop {
-		return c.Type == "table"
-	}
-	return c.Op != syntax.OpCreate && c.Op != syntax.OpRename
+	return c.Op != syntax.OpCreate && c.Op != syntax.OpRename && (c.Op != syntax.OpDrop || c.Type == "table")
 }
 
 // execAfter runs a pragma and statements as one record, outside a transaction. It returns the statements' results.
@@ -161,13 +158,8 @@ func (s *stream) execAfter(
 	return results[1:], nil
 }
 
-// runsAlone reports whether st is a drop that needs another foreign key setting than the statements around it.
-func (s *stream) runsAlone(st *statement) bool {
-	return st.drops != nil && s.memory.current != nil && !s.keysAreOff()
-}
-
-// execProtected is like exec, but applies the credential's reminder to the drops in group. A statement for which
-// runsAlone is true must be the only one.
+// execProtected is like exec, but applies the credential's reminder to the drops in group. Unless foreign keys are off,
+// such a drop needs another setting than the statements around it, and must be the only statement.
 func (s *stream) execProtected(ctx context.Context, group []*statement) ([]record.SQLResult, error) {
 	switch first := group[0]; {
 	case first.drops == nil || s.memory.current == nil || len(group) > 1 || s.meansCascade(first):
@@ -223,8 +215,7 @@ func (s *stream) dropAndCommit(ctx context.Context, drop *statement) ([]record.S
 		advised := *f
 		advised.Message += ": this credential has sent PRAGMA foreign_keys=OFF; " + sqltext.Remedy
 		return nil, &advised
-	case refused && !isParent:
-		// The check of all foreign keys may have failed for reasons that do not concern this table.
+	case refused && !isParent: // A check of all foreign keys may fail for reasons that do not concern this table.
 		return s.execAfter(ctx, foreignKeysUnchecked, drop.SQLStatement)
 	}
 	return results, err

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
@@ -137,7 +138,8 @@ func TestDropAfterPragma(t *testing.T) {
 		"for good":       {off, drop, violation, "1"},
 		"odd text":       {off, "; /**/ drop table if exists 't'", violation, "1"},
 		"early ON":       {off + on, drop, violation, "1"},
-		"early table":    {create + off, drop, "", "1"},
+		"early table":    {create + off, drop, violation, "1"},
+		"late copy":      {strings.Replace(create, ";", ";"+off, 1), drop, "", "1"},
 		"early backup":   {"CREATE TABLE new AS SELECT * FROM t;" + off, drop, violation, "1"},
 		"early part":     {create + "DELETE FROM new;" + off, drop, violation, "1"},
 		"no new table":   {off + "CREATE TABLE IF NOT EXISTS t (a)", drop, violation, "1"},
@@ -338,6 +340,42 @@ func TestOnWaitsForCopiedTable(t *testing.T) {
 			c.wantRemembered(test.remains)
 		})
 	}
+}
+
+// TestEmptyPairChangesNothing sends OFF and ON on one stream, in two requests, while another program migrates.
+func TestEmptyPairChangesNothing(t *testing.T) {
+	shared := connect(t)
+	t.Run("protection", func(t *testing.T) {
+		c := shared.family(t, "CASCADE")
+		c.apart(off)
+		c.must(off)
+		c.apart(rebuild)
+		c.must(on)
+		c.apart(rebuild)
+		c.want(children, "1")
+	})
+	for name, migration := range map[string]string{"used": off + rebuild, "owned": off} {
+		t.Run(name, func(t *testing.T) {
+			c := shared.family(t, "CASCADE")
+			c.must(split(migration)...)
+			c.another().must(off, off, on)
+			c.wantRemembered(true)
+			c.must(on)
+			c.wantRemembered(false)
+		})
+	}
+	t.Run("expiry", func(t *testing.T) {
+		c := shared.family(t, "CASCADE")
+		put := record.StatePut{Key: c.reminderKey(), Value: []byte("{}"), TTL: record.Some(600_000)}
+		if _, err := c.Keys.Put(t.Context(), put, nil); err != nil {
+			t.Fatal(err)
+		}
+		c.must(off, on)
+		item, _, err := c.Keys.Get(t.Context(), string(c.reminderKey()), node.Read{})
+		if life := time.Until(time.UnixMilli(int64(item.ExpiresAt))); err != nil || life > 11*time.Minute {
+			t.Errorf("the reminder lives for %v, and the error is %v", life, err)
+		}
+	})
 }
 
 // TestDropThatMeansCascade sends the copy and the drop of a parent after another stream has sent the pragma.

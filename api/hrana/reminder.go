@@ -2,6 +2,7 @@ package hrana
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"maps"
@@ -39,6 +40,10 @@ type reminder struct {
 	Copies map[uint32]tableSet `json:"copies,omitempty"`
 	// FailedCopies maps each table whose rows could not be copied to the table that should have received them.
 	FailedCopies map[uint32]uint32 `json:"failed_copies,omitempty"`
+	// Earlier is the reminder that the pragma of the stream Sender has replaced. That stream can restore it with its expiry.
+	Earlier *reminder `json:"earlier,omitzero"`
+	Sender  uint32    `json:"sender,omitzero"`
+	Expires time.Time `json:"expires,omitzero"`
 }
 
 // memory is one request's view of its credential's reminder. The request loads the reminder when a statement needs it,
@@ -48,7 +53,6 @@ type memory struct {
 	// fresh is true if this request has sent the pragma and has not revoked it. earlier is the reminder before that.
 	fresh   bool
 	earlier *reminder
-	wrote   bool // true if this request has sent a write since its first pragma
 
 	// The other fields describe the key as the request has found it. stored is nil if there was no key.
 	loaded   bool
@@ -60,6 +64,7 @@ type memory struct {
 // edit replaces the current reminder by a copy that may be modified, and returns the copy.
 func (m *memory) edit() *reminder {
 	next := *m.current
+	next.Earlier, next.Sender = nil, 0
 	next.Copies, next.FailedCopies = maps.Collect(maps.All(next.Copies)), maps.Collect(maps.All(next.FailedCopies))
 	m.current = &next
 	return &next
@@ -67,6 +72,9 @@ func (m *memory) edit() *reminder {
 
 // turnOff notes PRAGMA foreign_keys=OFF. sender identifies its stream, and is 0 if that stream cannot revoke it later.
 func (m *memory) turnOff(now *schema, sender uint32, inTx bool) {
+	if !m.fresh {
+		m.earlier = m.current
+	}
 	next := &reminder{Tables: now.tables, Owner: sender, Lasting: !inTx}
 	if r := m.current; r != nil {
 		if r.Owner != sender {
@@ -79,24 +87,29 @@ func (m *memory) turnOff(now *schema, sender uint32, inTx bool) {
 		if created := now.tables.without(r.Tables); !created.overlaps(now.parents) {
 			next.Tables = now.tables.without(created)
 		}
-	}
-	if !m.fresh {
-		m.earlier, m.wrote = m.current, false
+		if sender != 0 && r.Sender == sender {
+			next.Earlier, next.Sender = r.Earlier, sender
+		} else if sender != 0 && !m.fresh && (r.Used || r.Owner != next.Owner || !m.isRecent()) {
+			next.Earlier, next.Sender = m.edit(), sender
+			next.Earlier.Expires = m.expires
+		}
 	}
 	m.current, m.fresh = next, true
 }
 
 // turnOn notes PRAGMA foreign_keys=ON. It keeps an unused reminder of an earlier request unless sender is its owner,
 // because many applications send this pragma on every connection, also while a migration runs.
-func (m *memory) turnOn(sender uint32, inTx, awaitsDrop bool) {
-	isEmptyPair := m.fresh && !m.wrote
-	if inTx && m.current.Lasting || awaitsDrop && !isEmptyPair {
+func (m *memory) turnOn(sender uint32, inTx, awaitsDrop, isEmptyPair bool) {
+	if inTx && m.current.Lasting || awaitsDrop {
 		return
 	}
 	if m.fresh && !m.current.Used {
 		m.current = m.earlier
 	}
 	m.fresh = false
+	if r := m.current; r != nil && isEmptyPair && r.Earlier != nil && r.Sender == sender {
+		m.current = r.Earlier
+	}
 	if r := m.current; r != nil && (r.Used && !isEmptyPair || r.Owner != 0 && r.Owner == sender) {
 		m.current = nil
 	}
@@ -144,8 +157,7 @@ func (m *memory) exists(ctx context.Context, d *database) bool {
 	return !fault.Is(err, fault.NotFound)
 }
 
-// save stores what the request has changed. It continues even if ctx has ended, and fails only if a pragma is not
-// remembered.
+// save stores what the request has changed. It continues even if ctx has ended.
 func (m *memory) save(ctx context.Context, d *database) error {
 	if !m.loaded {
 		return nil
@@ -158,10 +170,7 @@ func (m *memory) save(ctx context.Context, d *database) error {
 			err = m.store(ctx, d)
 		}
 	}
-	if m.fresh {
-		return err
-	}
-	return nil
+	return err
 }
 
 // merge combines the request's reminder with the one that another request has stored meanwhile, so that no copy is lost.
@@ -173,29 +182,31 @@ func (m *memory) merge(ctx context.Context, d *database) error {
 	m.stored, m.revision, m.expires = theirs.stored, theirs.revision, theirs.expires
 	mine.Owner = 0
 	if r := theirs.current; r != nil {
-		mine.Used = mine.Used && r.Used // A pragma may have begun another migration.
+		mine.Used, mine.Lasting = mine.Used && r.Used, mine.Lasting || r.Lasting // A pragma may have begun another migration.
 		maps.Copy(mine.Copies, r.Copies)
 		maps.Copy(mine.FailedCopies, r.FailedCopies)
 	}
 	return nil
 }
 
+func (m *memory) isRecent() bool { return (reminderLife - time.Until(m.expires)).Abs() < renewalPause }
+
 // store brings the key up to date, unless another request has changed it.
 func (m *memory) store(ctx context.Context, d *database) error {
 	key, revision := d.reminderKey(), record.Some(m.revision)
 	value, _ := json.Marshal(m.current, json.Deterministic(true)) // A reminder can always be encoded.
-	put := record.StatePut{Key: key, Value: value, IfRevision: revision, KeepTTL: !m.fresh && m.stored != nil}
-	if !put.KeepTTL {
-		put.TTL = record.Some(uint64(reminderLife.Milliseconds()))
-	}
-	recent := (reminderLife - time.Until(m.expires)).Abs() < renewalPause
-	if m.current == nil && m.stored == nil || bytes.Equal(value, m.stored) && (recent || !m.fresh) {
+	if m.current == nil && m.stored == nil || bytes.Equal(value, m.stored) && (m.isRecent() || !m.fresh) {
 		return nil
 	}
 	return d.retry(ctx, func() (uint64, error) {
 		if m.current == nil {
 			res, err := d.Keys.Delete(ctx, record.StateDelete{Key: key, IfRevision: revision}, nil)
 			return res.Offset, err
+		}
+		put := record.StatePut{Key: key, Value: value, IfRevision: revision, KeepTTL: true}
+		if end := m.current.Expires; m.fresh || m.stored == nil || !end.IsZero() {
+			life := time.Until(cmp.Or(end, time.Now().Add(reminderLife)))
+			put.KeepTTL, put.TTL = false, record.Some(uint64(max(life.Milliseconds(), 1)))
 		}
 		res, err := d.Keys.Put(ctx, put, nil)
 		return res.Offset, err

@@ -27,9 +27,10 @@ func (s *stream) isReplaced(ctx context.Context, table uint32, now *schema) bool
 			return true
 		}
 	}
-	// A reminder has not seen what came before its pragma, so the rows themselves must show an earlier copy.
+	// A reminder has not seen a table being created before its pragma, so the rows must confirm a copy into such a table.
+	isCopied := r.Copies[table] != nil || s.Requests&hasCopied != 0
 	last := now.names[len(now.names)-1]
-	isCandidate := r.Tables.has(table) && r.Tables.has(hashName(last)) && !now.parents.has(hashName(last))
+	isCandidate := isCopied && r.Tables.has(table) && r.Tables.has(hashName(last)) && !now.parents.has(hashName(last))
 	return isCandidate && ask(ask(fmt.Sprintf(comparison, sqltext.Quote(now.names[original]), sqltext.Quote(last)))) != ""
 }
 
@@ -59,6 +60,9 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 		if isCopy || st.drops != nil && err == nil {
 			steps = append(steps, c)
 		}
+		if isCopy && err == nil {
+			s.Requests |= hasCopied
+		}
 	}
 	if steps == nil {
 		return
@@ -78,7 +82,7 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 		if c.Op == syntax.OpDrop {
 			r.noteDrop(hashName(c.Target.Object), now)
 		}
-		var seen tableSet
+		seen := newTableSet(c.Target.Object)
 		for _, name := range c.Sources {
 			if source := hashName(name.Object); !seen.has(source) && (now.tables.has(source) || r.Tables.has(source)) {
 				seen = seen.with(source)
@@ -98,8 +102,6 @@ func (s *stream) noteCopy(source, target uint32, now *schema, err error) {
 	isNew := !r.Tables.has(source)
 	isEarly := now.index(target) == len(now.names)-1 && (err != nil || now.parents.has(source) && !s.keysAreOff())
 	switch {
-	case source == target:
-		return
 	case !r.Tables.has(target):
 		r.Copies[source] = r.Copies[source].with(target)
 	case isNew, isEarly: // The source may have been set aside, or the target created just before the pragma.
@@ -108,7 +110,7 @@ func (s *stream) noteCopy(source, target uint32, now *schema, err error) {
 	isStaging := isNew && !r.Tables.has(target) && !now.parents.has(source)
 	isYounger := now.index(target) > now.index(source) || !now.tables.has(target)
 	switch {
-	case err == nil && (r.FailedCopies[source] == target || !r.Tables.has(target)):
+	case err == nil && (r.FailedCopies[source] == target || !now.tables.has(r.FailedCopies[source])):
 		delete(r.FailedCopies, source)
 	case err != nil && r.Copies[source] != nil && isYounger && (sqltext.IsKeyError(err) || !isStaging):
 		r.FailedCopies[source] = target

@@ -40,11 +40,8 @@ func (s tableSet) without(other tableSet) tableSet {
 
 // with returns the union of s and one table.
 func (s tableSet) with(table uint32) tableSet {
-	i, found := slices.BinarySearch(s, table)
-	if found {
-		return s
-	}
-	return slices.Insert(slices.Clone(s), i, table)
+	i, _ := slices.BinarySearch(s, table)
+	return slices.Compact(slices.Insert(slices.Clone(s), i, table))
 }
 
 // schema describes the tables of the database.

@@ -317,8 +317,7 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 		return nil, err
 	}
 	done, err := s.execProtected(ctx, statements)
-	s.memory.wrote = true
-	s.Requests &^= defersKeys // As in SQLite, a commit ends the pragma.
+	s.Requests &^= isIdle | defersKeys // As in SQLite, a commit ends PRAGMA defer_foreign_keys.
 	s.noteWrites(ctx, statements, err)
 	if err != nil {
 		return nil, err
