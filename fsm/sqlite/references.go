@@ -119,19 +119,19 @@ func (c *conn) columnsOf(table string) (map[string]tableColumn, error) {
 	return columns, err
 }
 
-// conversion returns the kind of value to which the column's affinity converts. It returns "" for the type ANY, whose
-// affinity depends on the table.
+// conversion returns the kind of value to which the column's affinity converts. It returns "" if the declared type does
+// not tell: the affinity of ANY depends on the table, and the type "" is numeric, but is reported like a missing type.
 func (c tableColumn) conversion() string {
 	declared := syntax.FoldName(c.declared)
 	has := func(part string) bool { return strings.Contains(declared, part) }
 	switch {
-	case declared == "any":
+	case declared == "any" || declared == "":
 		return ""
 	case has("int"):
 		return "number"
 	case has("char") || has("clob") || has("text"):
 		return "text"
-	case has("blob") || declared == "":
+	case has("blob"):
 		return "none"
 	}
 	return "number"
