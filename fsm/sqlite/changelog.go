@@ -23,7 +23,7 @@ import (
 type changeLog struct {
 	c     *conn
 	all   record.SQLChanges
-	onRow func(*sqlite3.PreUpdateData) // sees every changed row of the main database
+	onRow func(sqlite3.PreUpdateData) // sees every changed row of the main database
 
 	// keyed is true if the primary keys of changed rows are captured, as they are from record.FormatSQLKeys
 	// on.
@@ -105,7 +105,7 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Schema == tempSchema {
 		return
 	}
-	l.onRow(&u)
+	l.onRow(u) // A pointer would move u to the heap.
 	if !slices.Contains(l.mayWrite, u.Table) {
 		return // Events omit shadow tables and SQLite's internal tables.
 	}

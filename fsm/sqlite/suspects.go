@@ -190,17 +190,17 @@ func (k *foreignKeys) countInTime(s *statement, whole []string, q *quota) error 
 }
 
 // row collects the suspects of a row that the preupdate hook reports. It must not run SQL.
-func (k *foreignKeys) row(u *sqlite3.PreUpdateData) {
+func (k *foreignKeys) row(u sqlite3.PreUpdateData) {
 	r := k.watched[u.Table]
 	if r == nil {
 		return
 	}
 	complete := true
-	if u.Op != sqlite3.AUTH_DELETE && r.mayReferAnew(u) {
-		complete = k.addChild(r, u)
+	if u.Op != sqlite3.AUTH_DELETE && r.mayReferAnew(&u) {
+		complete = k.addChild(r, &u)
 	}
 	for _, key := range r.parentKeys {
-		if complete && u.Op != sqlite3.AUTH_INSERT && !r.keeps(u, key) {
+		if complete && u.Op != sqlite3.AUTH_INSERT && !r.keeps(&u, key) {
 			values, ok := r.values(key, u.Old)
 			complete = ok && k.addRow(suspectRow{table: u.Table, lostKey: key, values: values})
 		}
