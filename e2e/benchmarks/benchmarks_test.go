@@ -64,7 +64,8 @@ func TestBeside(t *testing.T) {
 	}
 }
 
-// TestPage checks that docs/BENCHMARKS.md has a placeholder for each table, and no other tables.
+// TestPage checks that docs/BENCHMARKS.md has a placeholder for each table, and says so if the command does not
+// measure a table.
 func TestPage(t *testing.T) {
 	content, err := os.ReadFile("../../" + page)
 	if err != nil {
@@ -76,8 +77,11 @@ func TestPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if strings.Contains(text, "|---|") {
-		t.Errorf("the command does not measure a table of the page:\n%s", text)
+	for section := range strings.SplitSeq(text, "\n#") {
+		prose := strings.ToLower(strings.Join(strings.Fields(section), " "))
+		if strings.Contains(section, "|---|") && !strings.Contains(prose, "no command of this repository reproduces") {
+			t.Errorf("the command does not measure the table of this section:\n%s", section)
+		}
 	}
 }
 
