@@ -53,16 +53,21 @@ func (a *agenda) selectPending(d *Directory, r *review) error {
 	}
 	twins := downTwins(d.migrations)
 	for _, file := range d.migrations {
+		original := d.findOriginal(file, a.applied)
 		switch twin, seemsDown := twins[file]; {
 		case slices.Contains(a.applied, file):
-		case r.allows(file) && a.hasPassedOver(file):
-			a.skipped = append(a.skipped, Skip{File: file.name, Reason: "later migrations have run without it"})
+		case r.excludes(file):
+			a.skip(file, "--allow names its directory")
 		case r.allows(file):
 			a.pending = append(a.pending, file)
 		case file.isUnnumbered():
 			a.skip(file, "its name has no number")
+		case file.listed && number(file.name) == nil && a.hasPassedOver(d, file):
+			a.skip(file, "later migrations have run without it")
 		case file.isStray() && file.isDestructive():
 			a.skip(file, "it is destructive, and "+file.stray)
+		case original != nil:
+			a.skip(file, "it is a copy of "+original.name)
 		case twin != nil && (d.foreign || isDestructive(file.text)):
 			if mayBeWanted(file, twin) {
 				return errAmbiguous(file, twin)
@@ -78,12 +83,12 @@ func (a *agenda) selectPending(d *Directory, r *review) error {
 	return nil
 }
 
-// hasPassedOver reports whether a file NAME/up.sql precedes an applied file of another layout. Earlier releases could
-// not run such a file, and skipped it if --allow named it.
-func (a *agenda) hasPassedOver(file *source) bool {
-	isUp := hasBase(upFileName)
-	follows := func(applied *source) bool { return !isUp(applied) && compareNumerically(file, applied) < 0 }
-	return isUp(file) && slices.ContainsFunc(a.applied, follows)
+// hasPassedOver reports whether a numbered migration that follows a file has run. Earlier releases skipped a file without
+// a number even if the journal listed it.
+func (a *agenda) hasPassedOver(d *Directory, file *source) bool {
+	return slices.ContainsFunc(a.applied, func(applied *source) bool {
+		return applied.listed && number(applied.name) != nil && d.comparePlaces(file, applied) < 0
+	})
 }
 
 // skip leaves out a file that --allow would run.
@@ -91,7 +96,8 @@ func (a *agenda) skip(file *source, reason string) {
 	a.skipped = append(a.skipped, Skip{File: file.name, Reason: fmt.Sprintf("%s (--allow %s runs it)", reason, file.name)})
 }
 
-// checkOrder objects to a pending migration that an empty database would run before a migration that has run.
+// checkOrder objects to a pending migration that an empty database would run before a migration that has run. If it
+// accepts such a migration, and all pending migrations continue the history by number, it sorts them by number.
 func (a *agenda) checkOrder(d *Directory, r *review) error {
 	applied := slices.DeleteFunc(slices.Clone(a.applied), (*source).isStray)
 	if len(applied) == 0 {
@@ -99,6 +105,9 @@ func (a *agenda) checkOrder(d *Directory, r *review) error {
 	}
 	const remedy = "give it a name that sorts after that one"
 	last := slices.MaxFunc(applied, d.comparePlaces)
+	highest := slices.MaxFunc(applied, compareNumerically)
+	isLower := func(file *source) bool { return compareNumerically(file, highest) < 0 }
+	departs := false
 	for _, file := range a.pending {
 		if file.isStray() || d.comparePlaces(file, last) > 0 {
 			continue
@@ -106,7 +115,7 @@ func (a *agenda) checkOrder(d *Directory, r *review) error {
 		finding := file.whole().errorf("the new migration sorts before %s, which has run", last.name)
 		// Earlier releases ran every folder in numerical order, and their histories may continue in that order.
 		switch {
-		case !d.foreign || compareNumerically(file, slices.MaxFunc(applied, compareNumerically)) < 0:
+		case !d.foreign || isLower(file):
 			return fmt.Errorf("%w: %s", finding, remedy)
 		case !slices.IsSortedFunc(applied, d.comparePlaces):
 			r.warn(fmt.Errorf("%w, so an empty database runs them in another order", finding))
@@ -115,6 +124,11 @@ func (a *agenda) checkOrder(d *Directory, r *review) error {
 				return err
 			}
 		}
+		departs = true
+	}
+	breaksSequence := func(file *source) bool { return number(file.name) == nil || isLower(file) }
+	if departs && !slices.ContainsFunc(a.pending, breaksSequence) {
+		slices.SortFunc(a.pending, compareNumerically)
 	}
 	return nil
 }

@@ -109,6 +109,7 @@ func (d *Directory) Deploy(ctx context.Context, c *client.Client, options Option
 	if err := d.refusePrograms(r); err != nil {
 		return nil, err
 	}
+	d.reviewJournal(r)
 	p := &deployment{
 		dir:       d,
 		options:   options,

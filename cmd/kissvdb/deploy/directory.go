@@ -27,6 +27,7 @@ type Directory struct {
 	migrations []*source // in the order in which they run
 	downFiles  []*source // the files that never run, without their texts
 	programs   []*source // the numbered migrations that are not SQL, without their texts
+	journal    []string  // the tags in Drizzle's journal, or nil if the folder has none
 	setFiles   []*source
 	sets       map[string]set
 }

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // Drizzle does not run every file of its folder. Before version 1.0, it runs the files that its journal lists. Later
@@ -54,18 +57,18 @@ func parseJournal(content []byte) ([]string, error) {
 // tag returns the name under which a journal would list the file.
 func (s *source) tag() string { return strings.TrimSuffix(s.name, path.Ext(s.name)) }
 
-// markStrays marks the migrations that Drizzle would not run, if the folder is Drizzle's. journal is nil if the
-// folder has no journal.
-func (d *Directory) markStrays(journal []string) {
+// markStrays marks the migrations that Drizzle would not run, if the folder is Drizzle's.
+func (d *Directory) markStrays() {
 	isNested := hasBase(nestedName)
 	hasSnapshots := slices.ContainsFunc(d.migrations, func(file *source) bool {
 		return isNested(file) && d.has(path.Join(path.Dir(file.name), snapshotName))
 	})
 	for _, file := range d.migrations {
+		file.listed = slices.Contains(d.journal, file.tag())
 		switch {
-		case journal != nil && !slices.Contains(journal, file.tag()):
+		case d.journal != nil && !file.listed:
 			file.stray = "Drizzle's journal does not list it"
-		case journal == nil && hasSnapshots && !isNested(file):
+		case d.journal == nil && hasSnapshots && !isNested(file):
 			file.stray = "Drizzle 1.0 runs only NAME/" + nestedName
 		}
 	}
@@ -73,3 +76,31 @@ func (d *Directory) markStrays(journal []string) {
 
 // isStray reports whether the folder's tool would not run the file, which therefore has no place in the tool's order.
 func (s *source) isStray() bool { return s.stray != "" }
+
+// findOriginal returns the migration that stands for a file, or nil. After "drizzle-kit up", a merge or a copy of the
+// folder can leave a migration in both layouts. It then runs as the file that Drizzle would run, unless the other file
+// has run.
+func (d *Directory) findOriginal(file *source, applied []*source) *source {
+	candidates := applied
+	if file.isStray() {
+		candidates = d.migrations
+	}
+	isNested := hasBase(nestedName)
+	for _, other := range candidates {
+		isPair := other.isStray() != file.isStray() && isNested(other) != isNested(file)
+		if isPair && other.text == file.text && syntax.Count(file.text) > 0 {
+			return other
+		}
+	}
+	return nil
+}
+
+// reviewJournal warns of the files that the journal lists, but that the folder lacks.
+func (d *Directory) reviewJournal(r *review) {
+	at := position{origin: filepath.Join(d.folder, journalName)}
+	for _, tag := range d.journal {
+		if name := tag + extension; !d.has(name) {
+			r.warn(at.errorf("the journal lists %s, which is missing, so the other migrations run without it", name))
+		}
+	}
+}

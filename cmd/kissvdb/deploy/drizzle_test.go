@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +78,53 @@ func TestConvertedFolder(t *testing.T) {
 	db.expectSkipped("0001_abandoned.sql")
 	db.expect("SELECT body FROM notes", `["a\nbab"] ["ab"]`)
 	db.expectHistory("20260101000000_init/migration.sql", "0001_seed.sql", "20260102000000_a/migration.sql", "20260103000000_b/migration.sql")
+}
+
+// TestBothLayouts checks that a migration runs once if the folder has it under its names before and after "drizzle-kit up".
+func TestBothLayouts(t *testing.T) {
+	const (
+		flat, nested = "migrations/0001_seed.sql", "migrations/20260102000000_seed/migration.sql"
+		seed         = "INSERT INTO notes (body) VALUES ('seed')"
+	)
+	before := files{journalFile: journalOf("0000_init", "0001_seed"), "migrations/0000_init.sql": notes, flat: seed}
+	added := files{"migrations/20260101000000_init/migration.sql": notes, "migrations/20260101000000_init/snapshot.json": "{}", nested: seed}
+	converted := maps.Clone(added)
+	converted[journalFile], converted["migrations/0000_init.sql"] = absent, absent
+	both := maps.Clone(converted)
+	both[flat] = seed
+	for name, deployments := range map[string][]files{
+		"the old file returns": {added, {flat: seed}},
+		"the old file stays":   {before, converted, {flat: absent}},
+		"the old folder stays": {before, added},
+		"an empty database":    {both},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := start(t)
+			db.foreign = true
+			for _, changes := range deployments {
+				db.deploy(changes)
+				db.expect("SELECT count(*) FROM notes WHERE body = 'seed'", "[1]")
+			}
+		})
+	}
+}
+
+// TestJournalWithoutNumbers checks the names that drizzle-kit generates with the prefix "none".
+func TestJournalWithoutNumbers(t *testing.T) {
+	db := start(t)
+	db.foreign = true
+	db.deploy(files{
+		journalFile:            journalOf("_init", "_z", "_a"),
+		"migrations/_init.sql": notes, "migrations/_z.sql": appendToBody("z"), "migrations/_a.sql": appendToBody("a"),
+	})
+	db.refuse(files{journalFile: journalOf("_init", "_z", "_b", "_a"), "migrations/_b.sql": ""}, "_b.sql: the new migration sorts before _a.sql")
+
+	db.deploy(files{journalFile: journalOf("_init", "_z", "_a", "_late", "0004_c"), "migrations/0004_c.sql": appendToBody("c")})
+	db.expectWarnings("_journal.json: the journal lists _late.sql, which is missing")
+	// Earlier releases have left such histories.
+	db.deploy(files{"migrations/_late.sql": appendToBody("l")})
+	db.expectSkipped("_late.sql")
+	db.expect("SELECT body FROM notes", `["a\nbzac"]`)
 }
 
 func FuzzJournal(f *testing.F) {

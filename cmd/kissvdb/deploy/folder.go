@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -41,14 +42,13 @@ func (d *Directory) readFolder() error {
 	if err := d.readMigrations(names); err != nil {
 		return err
 	}
-	var journal []string
 	if d.has(journalName) {
-		if journal, err = readJournal(filepath.Join(d.folder, journalName)); err != nil {
+		if d.journal, err = readJournal(filepath.Join(d.folder, journalName)); err != nil {
 			return err
 		}
 	}
-	d.markStrays(journal)
-	sortFolder(d.migrations, journal)
+	d.markStrays()
+	sortFolder(d.migrations, d.journal)
 	return nil
 }
 
@@ -76,7 +76,16 @@ func (d *Directory) has(name string) bool {
 
 // isUnnumbered reports whether a file lies among another tool's migrations without being one, as schema.sql does.
 func (s *source) isUnnumbered() bool {
-	return s.foreign && number(s.name) == nil && !hasBase(nestedName)(s)
+	return s.foreign && !s.listed && number(s.name) == nil && !hasBase(nestedName)(s)
+}
+
+// namesForeignDirectory reports whether name, which identifies file, is the directory of a numbered NAME/up.sql among
+// migrations of another layout. With such a name, --allow skips the directory like a migration that is not SQL, as it
+// did in the releases that could not read the file.
+func (d *Directory) namesForeignDirectory(name string, file *source) bool {
+	isUp := hasBase(upFileName)
+	isMixed := slices.ContainsFunc(d.migrations, func(other *source) bool { return !isUp(other) && !other.isUnnumbered() })
+	return isMixed && isUp(file) && !file.isUnnumbered() && path.Base(name) == path.Dir(file.name)
 }
 
 // refusePrograms objects to the migrations that are not SQL, because the later migrations may rely on them.

@@ -66,6 +66,18 @@ func TestDiesel(t *testing.T) {
 	db.expectSkipped("2024-05-01-120000_notes/down.sql", "2024-06-01-120000_edit/down.sql")
 }
 
+// TestAllowedDirectory checks that --allow skips a directory with up.sql among migrations of another layout.
+func TestAllowedDirectory(t *testing.T) {
+	db := start(t)
+	db.foreign = true
+	db.options.Allow = []string{"2_edit"}
+	db.deploy(files{first: notes, "migrations/2_edit/up.sql": appendToBody("a")})
+	db.expectSkipped("2_edit/up.sql")
+	db.options.Allow = []string{"2_edit/up.sql"}
+	db.deploy(nil)
+	db.expect("SELECT body FROM notes", `["a\nba"]`)
+}
+
 // TestGooseSpellings checks the annotations in every spelling that goose accepts.
 func TestGooseSpellings(t *testing.T) {
 	db := start(t)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -99,7 +100,8 @@ func (d *Directory) findRenames(r *review, history []historyRow, applied []*sour
 			finding := file.whole().errorf("the file has the content of %s, which has run at position %d, but it sorts at position %d",
 				from, was+1, is+1)
 			// "drizzle-kit up" gives the migrations of one second the same number, and thereby loses their order.
-			if n := number(file.name); n != nil && slices.Equal(n, number(sorted[was].name)) {
+			isConverted := hasBase(nestedName)(file) && !strings.Contains(from, "/")
+			if n := number(file.name); isConverted && n != nil && slices.Equal(n, number(sorted[was].name)) {
 				r.warn(fmt.Errorf("%w: %s, or an empty database runs it out of order", finding, keepOrder))
 			} else if err := r.refuse(file, finding, keepOrder); err != nil {
 				return nil, err

@@ -50,6 +50,13 @@ func TestRenamesWithinOneNumber(t *testing.T) {
 	db.expect("SELECT body FROM notes", `["a\nbab"]`)
 }
 
+// TestRenameThatSwapsOneNumber checks that only the conversion of a folder may change the order within a number.
+func TestRenameThatSwapsOneNumber(t *testing.T) {
+	db := start(t)
+	db.deploy(files{first: notes, "migrations/2_a.sql": appendToBody("a"), "migrations/2_b.sql": appendToBody("b")})
+	db.refuse(files{"migrations/2_a.sql": absent, "migrations/2_c.sql": appendToBody("a")}, "but it sorts at position 3")
+}
+
 // TestNumericalHistory checks a folder whose order as text differs from the order of its numbers.
 func TestNumericalHistory(t *testing.T) {
 	db := start(t)
@@ -64,4 +71,14 @@ func TestNumericalHistory(t *testing.T) {
 	db.expectWarnings("an empty database runs them in another order")
 	db.refuse(migration("8"), "8/migration.sql: the new migration sorts before 9/migration.sql")
 	db.expect("SELECT body FROM notes", `["a\nb91011"]`)
+}
+
+// TestHistoryContinuesByNumber checks the order of several new files, one of which is in order only by its number.
+func TestHistoryContinuesByNumber(t *testing.T) {
+	db := start(t)
+	db.foreign = true
+	db.deploy(files{"migrations/8/migration.sql": notes})
+	db.options.Allow = []string{"10"}
+	db.deploy(files{"migrations/9/migration.sql": "", "migrations/10/migration.sql": ""})
+	db.expectHistory("8/migration.sql", "9/migration.sql", "10/migration.sql")
 }

@@ -7,9 +7,10 @@ import (
 
 // A review decides about findings that are probably mistakes, but that the user may accept with --allow.
 type review struct {
-	allowed []*source
-	onWarn  func(string) // may be nil
-	warned  map[string]bool
+	allowed  []*source
+	excluded []*source    // the migrations that --allow skips
+	onWarn   func(string) // may be nil
+	warned   map[string]bool
 }
 
 func newReview(d *Directory, options Options) (*review, error) {
@@ -19,12 +20,18 @@ func newReview(d *Directory, options Options) (*review, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--allow: %w", err)
 		}
-		r.allowed = append(r.allowed, file)
+		if d.namesForeignDirectory(name, file) {
+			r.excluded = append(r.excluded, file)
+		} else {
+			r.allowed = append(r.allowed, file)
+		}
 	}
 	return r, nil
 }
 
 func (r *review) allows(file *source) bool { return slices.Contains(r.allowed, file) }
+
+func (r *review) excludes(file *source) bool { return slices.Contains(r.excluded, file) }
 
 // warn reports a finding once, even if the deployment starts over.
 func (r *review) warn(finding error) {

@@ -21,6 +21,8 @@ type source struct {
 	lines []int // the offset of each line
 	// foreign is true for a migration that follows the conventions of another tool.
 	foreign bool
+	// listed is true if Drizzle's journal lists the file.
+	listed bool
 	// stray says why that tool would not run the file. It is empty for all other files.
 	stray string
 }
