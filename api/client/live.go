@@ -84,7 +84,7 @@ type liveFeed struct {
 
 	header  http.Header // the response header of the current connection
 	results []Rows      // the latest result of each statement
-	offset  uint64      // the offset of these results
+	offset  uint64      // the offset of the latest event
 	cluster string      // the id of the cluster that offset belongs to
 
 	// lag estimates how long the next result has been waiting. It grows while the loop's body runs, and shrinks while
@@ -136,10 +136,6 @@ func (l *liveFeed) deliver(f *frame) error {
 		return nil // Ignore an unknown event from a newer server.
 	}
 	received := time.Now()
-	l.lag = max(0, l.lag-received.Sub(l.asked))
-	if l.lag > maxLiveLag {
-		return errReopen
-	}
 	var event struct {
 		Offset  uint64
 		Results []*Rows // nil if unchanged
@@ -150,12 +146,17 @@ func (l *liveFeed) deliver(f *frame) error {
 	if len(event.Results) != len(l.results) {
 		return fmt.Errorf("%w: %d results for %d statements", errFrame, len(event.Results), len(l.results))
 	}
+	// Even a dropped result counts, so that no later connection begins with an earlier one.
+	l.offset, l.cluster = event.Offset, l.header.Get("Kiss-Cluster")
+	l.lag = max(0, l.lag-received.Sub(l.asked))
+	if l.lag > maxLiveLag {
+		return errReopen
+	}
 	for i, rows := range event.Results {
 		if rows != nil {
 			l.results[i] = *rows
 		}
 	}
-	l.offset, l.cluster = event.Offset, l.header.Get("Kiss-Cluster")
 	l.session.observe(l.cluster, l.offset)
 	if !l.yield(&LiveResults{Offset: l.offset, Results: slices.Clone(l.results)}, nil) {
 		return errStopped

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
@@ -312,6 +313,10 @@ func (f *gateways) fault(t *testing.T, fault, node string) {
 			}
 			return nil
 		})
+	case "apply":
+		for _, m := range f.cluster.Running() {
+			must(t, errorOf(open(t, client.Config{APIKey: casesKey}, m.URL).At(m.URL).Linearizable().Query(t.Context(), "SELECT 1")))
+		}
 	case "pause":
 		f.find(t, node).member.Pause()
 	case "isolate":

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/access"
-	"github.com/kissvdb/kissvdb/api/client"
 )
 
 // withVisitors returns the option that makes the set "public" public, at the given number of requests per second.
@@ -45,12 +44,10 @@ func visit(t *testing.T, d driver) {
 	for range 4 * rate {
 		burst, answers = append(burst, object{"call": "query", "args": call}), append(answers, object{"result": votes(1)})
 	}
-	// A visitor reads from any node, so wait until all of them have applied a script.
+	// A visitor reads from any node, and its live query may reconnect to any node, so all of them must apply each script.
 	prepare := func(script string) {
 		must(t, s.request(new(runScript(t, script))))
-		for _, m := range s.nodes.cluster.Members() {
-			must(t, errorOf(open(t, client.Config{APIKey: casesKey}, m.URL).At(m.URL).Linearizable().Query(t.Context(), "SELECT 1")))
-		}
+		s.nodes.fault(t, "apply", "")
 	}
 	prepare(`CREATE TABLE votes (choice); INSERT INTO votes VALUES ('a'), ('c');
 		CREATE TABLE kissvdb_statements (set_name, name, sql);
@@ -71,11 +68,13 @@ func visit(t *testing.T, d driver) {
 		{Call: "live", Args: call},
 		{Call: "next", Want: object{"rows": votes(1)}},
 		runScript(t, "INSERT INTO votes VALUES ('b')"),
+		{Fault: "apply"},
 		{Call: "next", Want: object{"rows": votes(2)}},
 		{Fault: "kill", Node: "streaming"},
 		{Call: "next", Want: object{"rows": votes(2)}},
 		{Call: "query", Args: call, Want: votes(2)},
 		runScript(t, "DELETE FROM kissvdb_statements"),
+		{Fault: "apply"},
 		refused("next", nil),
 	})
 

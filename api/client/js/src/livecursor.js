@@ -60,10 +60,10 @@ export class LiveCursor {
     if (event === 'error') throw new KissVDBError(data, { status: REFUSAL_STATUSES.get(data.error) ?? 400 });
     if (!this.cluster) throw new Error('the node has not joined a cluster yet');
     if (event !== 'result') return undefined; // Ignore an unknown event from a newer server.
+    const { offset, results } = /** @type {LiveResults<any>} */ (data);
+    this.at = offset; // Even a dropped result counts, so that no later connection begins with an earlier one.
     this.#lag = Math.max(0, this.#lag - this.#lap());
     if (this.#lag > MAX_LIVE_LAG) throw REOPEN;
-    const { offset, results } = /** @type {LiveResults<any>} */ (data);
-    this.at = offset;
     this.#results = results.map((result, i) => result ?? this.#results[i]);
     return { offset, results: [...this.#results] };
   }

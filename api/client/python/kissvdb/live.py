@@ -77,11 +77,12 @@ class LiveCursor(Feed[T]):
             raise response_error(status, self._headers, encode(data))
         if kind != "result":
             return None  # Ignore an unknown event from a newer server.
+        # Even a dropped result counts, so that no later connection begins with an earlier one.
+        self.at, self._cluster = data["offset"], self._headers["kiss-cluster"]
         self._lag = max(0.0, self._lag - self._lap())
         if self._lag > MAX_LAG:
             raise Reopen
         self._results = [result or self._results[i] for i, result in enumerate(data["results"])]
-        self.at, self._cluster = data["offset"], self._headers["kiss-cluster"]
         self._options.session.observe(self._cluster, self.at)
         return self._item(self.at, [read_rows(result) for result in self._results])
 
