@@ -279,7 +279,7 @@ var storeMutations = []mutation{
 		name:   "unwatched-parent",
 		breaks: "a transaction with foreign keys off adds no orphan",
 		file:   "fsm/sqlite/suspects.go",
-		old:    "u.Op != sqlite3.AUTH_INSERT && !r.keeps(u, key)",
+		old:    "u.Op != sqlite3.AUTH_INSERT && !r.keeps(&u, key)",
 		new:    "u.Op == sqlite3.AUTH_DELETE",
 		by:     test("fsm/sqlite", "TestSuspectsAgainstFullCheck"), says: "the last refusal is",
 	},
