@@ -16,8 +16,8 @@ const (
 	smallQuery = 1536 << 10
 )
 
-// queryMemory counts the memory of the running queries: their connections, and the rows that they have collected. It is
-// safe for concurrent use.
+// queryMemory counts the memory of the running queries: their connections, and the rows that they have collected. It
+// leaves out Reader.basicMemory, because the page caches have a limit of their own. It is safe for concurrent use.
 type queryMemory struct {
 	mu        sync.Mutex
 	limit     int64
@@ -176,12 +176,12 @@ func (r *Reader) countMemory(d *deadline) (stop func()) {
 		return func() {}
 	}
 	r.countConnection()
-	c, atStart := r.c, r.c.host.Memory()
+	c, atStart, basic := r.c, r.c.host.Memory(), r.basicMemory()
 	var rowBytes int64
 	mayGrow := func(engineBytes int64) bool {
 		needed := c.host.Memory() + engineBytes + rowBytes
-		if needed > max(atStart, r.basicMemory())+smallQuery && !d.interrupted {
-			d.interrupted = !r.readers.memory.raise(&r.share, needed, d.watchdog.Done())
+		if needed > max(atStart, basic)+smallQuery && !d.interrupted {
+			d.interrupted = !r.readers.memory.raise(&r.share, needed-basic, d.watchdog.Done())
 		}
 		return !d.interrupted
 	}
@@ -200,7 +200,7 @@ func (r *Reader) basicMemory() int64 { return r.c.openedMemory + max(r.lent, min
 func (r *Reader) countConnection() {
 	var held int64
 	if r.c != nil && r.c.host.Memory() > r.basicMemory()+smallQuery {
-		held = r.c.host.Memory()
+		held = r.c.host.Memory() - r.basicMemory()
 	}
 	r.readers.memory.set(&r.share, held)
 }

@@ -144,6 +144,41 @@ func TestNoQueryWaitsForThePinOfATransaction(t *testing.T) {
 	})
 }
 
+// A page cache is limited when it is lent, so it makes no query wait and ends no transaction.
+func TestPageCachesAreNoQueryMemory(t *testing.T) {
+	withFullNode(t, func(t *testing.T, w *twin) {
+		w.entry(2, "CREATE TABLE rows(a); INSERT INTO rows SELECT randomblob(1000) FROM generate_series(1, 20000)")
+		w.Queries.SetCacheLimit(64 << 20)
+		scan := queryOf("SELECT max(a) IS NULL FROM rows")
+		w.must(<-w.start(t.Context(), scan))
+		r := w.begunReader()
+		_, err := r.Query(t.Context(), queryOf("SELECT 1"))
+		w.must(err)
+		if r.share.held > 0 {
+			t.Errorf("a small query on a warm connection holds %d bytes", r.share.held)
+		}
+		r.Close()
+
+		var engines int64
+		for i := range 12 {
+			w.must(<-w.start(t.Context(), queryOf("SELECT 1")))
+			pin := w.Pin()
+			defer pin.Release()
+			for range 2 {
+				if _, err := pin.Query(t.Context(), scan); err != nil {
+					t.Fatalf("a scan in transaction %d has ended with %v", i, err)
+				}
+			}
+			r := <-pin.reader
+			engines += r.c.host.Memory() - r.c.openedMemory
+			pin.reader <- r
+		}
+		if engines > 100<<20 {
+			t.Errorf("the transactions hold %d MiB", engines>>20)
+		}
+	})
+}
+
 // Queries grow in random steps, stall, and give up. All of them must end, and the sum of their memory must stay bounded.
 func TestQueryMemoryIsBounded(t *testing.T) {
 	t.Parallel()

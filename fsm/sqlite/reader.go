@@ -225,8 +225,8 @@ func (r *Reader) Close() {
 		r.release()
 	}
 	r.readers.lulls.Leave(r.use)
+	r.readers.takeBack(r.lent)
 	if !r.internal {
-		r.readers.takeBack(r.lent)
 		<-r.readers.running
 	}
 }

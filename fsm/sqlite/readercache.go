@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// The limit of SetCacheLimit applies separately to the page caches of running queries, to the queries that need more than
-// their page cache (see queryMemory), and to the idle connections. This memory is outside the Go heap, and is freed by closing a connection.
+// The limit of SetCacheLimit applies separately to the page caches of running queries and of Pins, to what these need
+// besides their page caches (see queryMemory), and to the idle connections. This memory is outside the Go heap, and is
+// freed by closing a connection.
 const (
 	maxCacheLimit = 256 << 20
 	// minPageCache is SQLite's default. It also limits what a sorter keeps in memory.
@@ -75,13 +76,17 @@ func (q *Queries) takeBack(bytes int64) {
 	q.lent -= bytes
 }
 
-// sizeCache gives the connection of a query its page cache.
-func (r *Reader) sizeCache() error {
-	if r.borrowed || r.internal {
-		return nil
-	}
+// reserveCache reserves a page cache for the queries of r until Close.
+func (r *Reader) reserveCache() {
 	if r.lent == 0 {
 		r.lent = r.readers.lend()
+	}
+}
+
+// sizeCache gives the connection of a query the page cache that is reserved for it.
+func (r *Reader) sizeCache() error {
+	if r.borrowed {
+		return nil
 	}
 	return r.c.resizeCache(r.lent)
 }

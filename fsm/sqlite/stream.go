@@ -122,6 +122,7 @@ var ErrWrites = &fault.Error{
 // run compiles a read-only statement and calls fn to run it, within the limits of the given budget.
 func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) error {
 	if !r.borrowed {
+		r.reserveCache()
 		defer r.watchSpace(left.deadline)()
 	}
 	return r.supervise(left.deadline, func() error { return r.runStatement(left, x, fn) })
