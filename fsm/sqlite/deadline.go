@@ -32,8 +32,8 @@ type deadline struct {
 	onFirstCheck func()
 	interrupted  bool // true once the query has been told to end
 
-	evicted atomic.Bool   // set by Reader.watchSpace
-	rows    atomic.Uint64 // counts the calls of budget.renew
+	eviction atomic.Pointer[fault.Error] // the reason for which Reader.watchSpace has evicted the query, or nil
+	rows     atomic.Uint64               // counts the calls of budget.renew
 
 	// The watchdog has last seen that value of rows, and first did so at that processor time.
 	seenRows uint64
@@ -70,7 +70,7 @@ func (b *budget) renew() {
 
 // poll is called by the query between its steps, and returns an error if the query must end.
 func (d *deadline) poll(canceled bool) error {
-	if canceled || d.watchdog.IsDue() || d.evicted.Load() || d.hasTimedOut() {
+	if canceled || d.watchdog.IsDue() || d.isEvicted() || d.hasTimedOut() {
 		d.interrupted = true
 		return context.DeadlineExceeded
 	}
@@ -90,17 +90,19 @@ func (d *deadline) isDue(used time.Duration) bool {
 	case <-d.ctx.Done(): // Only the query may call Err, which can pause its caller; see admission.Turn.
 		return true
 	default:
-		return used-d.rowBegan > d.processorTime || d.evicted.Load() || d.hasTimedOut()
+		return used-d.rowBegan > d.processorTime || d.isEvicted() || d.hasTimedOut()
 	}
 }
+
+func (d *deadline) isEvicted() bool { return d.eviction.Load() != nil }
 
 func (d *deadline) hasTimedOut() bool { return !d.end.IsZero() && time.Until(d.end) < 0 }
 
 // refusal returns the error of a query that had to end.
 func (d *deadline) refusal() *fault.Error {
 	switch allowance := allowanceOf(d.ctx); {
-	case d.evicted.Load():
-		return errEvicted
+	case d.isEvicted():
+		return d.eviction.Load()
 	case d.lifted || d.hasTimedOut():
 		return ErrTimeout
 	case allowance > 0:

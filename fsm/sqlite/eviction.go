@@ -10,11 +10,19 @@ import (
 )
 
 // A running query keeps the WAL from restarting and the database from shrinking, and may have temporary files. When
-// the disk runs short, the query is evicted before any write is refused for the space that it holds.
+// the disk runs short, the query is evicted before any write is refused for the space that it holds. A stream
+// lasts for as long as its client likes, so it is also evicted if other queries keep waiting for its memory.
 
 // evictionAge is how long a query runs before it can be evicted. Writes that lack room wait for younger queries, for
 // up to lull.MaxWait.
 const evictionAge = time.Second
+
+// memoryPatience is how long queries wait for the end of a stream before that stream is evicted.
+const memoryPatience = 3 * time.Second
+
+var errMemoryNeeded = fault.New(fault.Overloaded,
+	"the query was ended because other queries need the memory that it holds: "+
+		"read the rows in smaller parts or faster, or give the node more memory")
 
 var errEvicted = fault.New(fault.Overloaded,
 	"the query was ended because writes need the disk space that it holds: "+
@@ -41,10 +49,14 @@ func (r *Reader) watchSpace(d *deadline) (stop func()) {
 // evictWhenNeeded implements watchSpace until running ends.
 func (r *Reader) evictWhenNeeded(running context.Context, d *deadline, mark spaceMark) {
 	for wait := evictionAge - watchdog.Interval; task.Sleep(running, wait); wait = lingerPoll {
-		if !r.readers.mustEvict(&mark, r.scratchBytes.Load()) {
+		switch {
+		case r.readers.mustEvict(&mark, r.scratchBytes.Load()):
+			d.eviction.Store(errEvicted)
+		case !r.internal && r.readers.memory.awaitedFor(&r.share) >= memoryPatience: // The query of a Pin ends by itself.
+			d.eviction.Store(errMemoryNeeded)
+		default:
 			continue
 		}
-		d.evicted.Store(true)
 		r.busy.Lock()
 		if running.Err() == nil {
 			r.revoke()

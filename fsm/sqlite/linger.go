@@ -19,10 +19,9 @@ const lingerPoll = 100 * time.Millisecond
 
 // These errors say why a lingering stream must end.
 var (
-	errPlaceNeeded  = errors.New("another query needs its place")
-	errSpaceNeeded  = errors.New("the node needs the disk space that it holds")
-	errMemoryNeeded = errors.New("other queries need its memory")
-	errReplaced     = errors.New("the database was replaced or closed")
+	errPlaceNeeded = errors.New("another query needs its place")
+	errSpaceNeeded = errors.New("the node needs the disk space that it holds")
+	errReplaced    = errors.New("the database was replaced or closed")
 )
 
 // Linger blocks until the store needs something that r holds, and returns the reason. The caller must then end the
@@ -46,7 +45,7 @@ func (q *Queries) Linger(ctx context.Context, r *Reader) error {
 	}
 }
 
-// watchVersion returns an error as soon as r must give up its version of the database or its memory, or nil when ctx ends.
+// watchVersion returns an error as soon as r must give up its version of the database, or nil when ctx ends.
 func (q *Queries) watchVersion(ctx context.Context, r *Reader) error {
 	demands := q.demands.Load()
 	for ok := true; ok; ok = task.Sleep(ctx, lingerPoll) {
@@ -55,8 +54,6 @@ func (q *Queries) watchVersion(ctx context.Context, r *Reader) error {
 			return errReplaced
 		case q.demands.Load() != demands, q.needsSpaceOf(r):
 			return errSpaceNeeded
-		case q.memory.isAwaited(&r.share):
-			return errMemoryNeeded
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // The memory of a query cannot be known before it runs, so it is counted while it grows, and a query for which there is
@@ -37,6 +38,8 @@ type memoryShare struct {
 
 	wanted  int64         // the value of held that a waiter needs
 	granted chan struct{} // closed when a waiter has got what it wants
+
+	awaited time.Time // since when awaitedFor has seen waiters for this share, or zero
 }
 
 func (m *queryMemory) setLimit(bytes int64) {
@@ -142,11 +145,11 @@ func (m *queryMemory) serve() {
 // park notes that, from now on, s keeps its memory for as long as a client likes. Other queries should not have to wait
 // for that client, so the parked shares get room of their own. park returns false if that room is too small for s.
 func (m *queryMemory) park(s *memoryShare) (fits bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if s.held == 0 {
 		return true
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	if !s.isParked {
 		s.isParked = true
 		m.parked += s.held
@@ -162,11 +165,19 @@ func (m *queryMemory) isFull() bool {
 	return m.used > m.limit
 }
 
-// isAwaited reports whether other queries are waiting for the end of the query that has s.
-func (m *queryMemory) isAwaited(s *memoryShare) bool {
+// awaitedFor returns for how long other queries have been waiting for the release of s, if s is parked. It must be called
+// regularly, because it learns of the waiters only then.
+func (m *queryMemory) awaitedFor(s *memoryShare) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return s == m.exceeding && len(m.waiters) > 0
+	if !s.isParked || s != m.exceeding || len(m.waiters) == 0 {
+		s.awaited = time.Time{}
+		return 0
+	}
+	if s.awaited.IsZero() {
+		s.awaited = time.Now()
+	}
+	return time.Since(s.awaited)
 }
 
 // countMemory makes the growth of r's connection and of its rows wait for room, until stop is called. The writing

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // largeValues returns a list of n different expressions whose values have 2 MB each.
@@ -87,46 +88,62 @@ func TestQueriesWaitForMemory(t *testing.T) {
 	})
 }
 
-// blockingSink waits in Flush until its context ends.
-type blockingSink struct {
+// slowSink takes the given time for each row, unless its context ends.
+type slowSink struct {
 	discardingSink
-	ctx context.Context
+	ctx   context.Context
+	pause time.Duration
 }
 
-func (s blockingSink) Flush() error {
-	<-s.ctx.Done()
+func (s slowSink) Flush() error {
+	task.Sleep(s.ctx, s.pause)
 	return s.ctx.Err()
 }
 
-func TestStalledStreamsAndMemory(t *testing.T) {
-	withFullNode(t, func(t *testing.T, w *twin) {
-		var streams sync.WaitGroup
-		defer streams.Wait()
-		stall := func() (*Reader, context.CancelFunc) {
-			r := w.begunReader()
-			ctx, cancel := context.WithCancel(t.Context())
-			streams.Go(func() {
-				defer r.Close()
-				_ = r.Stream(ctx, &hungryQuery().SQLStatement, blockingSink{ctx: ctx})
-			})
-			synctest.Wait()
-			return r, cancel
-		}
-		_, endFirst := stall()
-		defer endFirst()
-		w.must(<-w.start(t.Context(), hungryQuery()))
+// A stream that does not fit into the room for streams gives way to waiting queries, whether its client stalls or reads.
+func TestSlowStreamsAndMemory(t *testing.T) {
+	for name, pause := range map[string]time.Duration{"stalled": time.Hour, "reading": time.Second} {
+		t.Run(name, func(t *testing.T) {
+			withFullNode(t, func(t *testing.T, w *twin) { testSlowStreams(t, w, pause) })
+		})
+	}
+}
 
-		second, endSecond := stall()
-		ended := w.start(t.Context(), hungryQuery())
-		if len(ended) > 0 {
-			t.Error("the memory of stalled streams has no limit")
-		}
-		if err := w.Queries.Linger(t.Context(), second); !errors.Is(err, errMemoryNeeded) {
-			t.Errorf("the stream lingers until %v", err)
-		}
-		endSecond()
-		w.must(<-ended)
-	})
+func testSlowStreams(t *testing.T, w *twin, pause time.Duration) {
+	var streams sync.WaitGroup
+	defer streams.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	endless := queryOf(string(hungryQuery().SQL) + " UNION ALL SELECT value FROM generate_series(1, 9e18)")
+	stream := func() <-chan error {
+		r, ended := w.begunReader(), make(chan error, 1)
+		streams.Go(func() {
+			defer r.Close()
+			ended <- r.Stream(ctx, &endless.SQLStatement, slowSink{ctx: ctx, pause: pause})
+		})
+		synctest.Wait()
+		return ended
+	}
+	first := stream()
+	w.must(<-w.start(t.Context(), hungryQuery()))
+
+	second := stream()
+	time.Sleep(time.Minute)
+	if len(first)+len(second) > 0 {
+		t.Fatal("a stream has ended although no query was waiting")
+	}
+	timed := WithQueryLimits(t.Context(), record.SQLLimits{TimeoutMS: 10_000})
+	waiting := w.start(timed, hungryQuery())
+	if len(waiting) > 0 {
+		t.Error("the memory of slow streams has no limit")
+	}
+	w.must(<-waiting)
+	if err := <-second; !errors.Is(err, errMemoryNeeded) {
+		t.Errorf("the second stream has ended with %v", err)
+	}
+	if len(first) > 0 {
+		t.Errorf("the first stream has ended with %v", <-first)
+	}
 }
 
 func TestNoQueryWaitsForThePinOfATransaction(t *testing.T) {

@@ -93,8 +93,8 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) (err error) {
 			return errWALPinned
 		}
 		r.scratchBytes.Store(c.scratch.used)
-		if err := r.pass(left.deadline, row, out); err != nil || left.deadline.evicted.Load() {
-			return cmp.Or[error](err, errEvicted)
+		if err := r.pass(left.deadline, row, out); err != nil || left.deadline.isEvicted() {
+			return cmp.Or[error](err, left.deadline.refusal())
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (r *Reader) pass(d *deadline, row []record.SQLValue, out Sink) error {
 	if !out.Row(row) {
 		return nil
 	}
-	r.readers.memory.park(&r.share) // If the stream does not fit, Linger can end it.
+	r.readers.memory.park(&r.share) // If the stream does not fit, it can be evicted.
 	d.watchdog.Pause()
 	defer d.watchdog.Resume()
 	return out.Flush()
