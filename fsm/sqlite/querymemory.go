@@ -8,13 +8,16 @@ import (
 
 // The memory of a query cannot be known before it runs, so it is counted while it grows, and a query for which there is
 // no room waits in the middle of its work. If all queries could wait, they would wait for each other. One query at a time
-// may therefore exceed the limit, and the other queries get its memory when it ends.
+// may therefore exceed the limit, and the other queries get its memory when it ends. That can take as long as a
+// report, so modest queries have spare room beyond the limit, and pass the waiters.
 
 const (
 	// minQueryMemory is the limit of a queryMemory on a node that has no memory to spare.
 	minQueryMemory = 16 << 20
 	// smallQuery is the memory that a query gets without waiting, besides its schema and its page cache.
 	smallQuery = 1536 << 10
+	// modestQuery is the largest share that may use the spare room. It suffices for a sort or for a large response.
+	modestQuery = 8 << 20
 )
 
 // queryMemory counts the memory of the running queries: their connections, and the rows that they have collected. It
@@ -82,7 +85,7 @@ func (m *queryMemory) raise(s *memoryShare, bytes int64, canceled <-chan struct{
 func (m *queryMemory) enqueue(s *memoryShare, bytes int64) <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if (s == m.exceeding || len(m.waiters) == 0) && m.admit(s, bytes) {
+	if m.admitModest(s, bytes) || (s == m.exceeding || len(m.waiters) == 0) && m.admit(s, bytes) {
 		return nil
 	}
 	if s.ticket == 0 {
@@ -101,10 +104,7 @@ func (m *queryMemory) enqueue(s *memoryShare, bytes int64) <-chan struct{} {
 
 // admit makes s hold the given bytes if they fit, or if s may exceed the limit. It reports whether it has done so.
 func (m *queryMemory) admit(s *memoryShare, bytes int64) bool {
-	counted := m.used + bytes - s.held
-	if m.exceeding != nil {
-		counted -= m.exceeding.held
-	}
+	counted := m.countedWith(s, bytes)
 	if counted > m.limit && m.exceeding == nil {
 		m.exceeding = s
 	}
@@ -113,6 +113,25 @@ func (m *queryMemory) admit(s *memoryShare, bytes int64) bool {
 	}
 	m.resize(s, bytes)
 	return true
+}
+
+// admitModest is like admit for the spare room.
+func (m *queryMemory) admitModest(s *memoryShare, bytes int64) bool {
+	spare := max(m.limit/2, minQueryMemory)
+	if bytes > modestQuery || m.countedWith(s, bytes)-spare > m.limit {
+		return false
+	}
+	m.resize(s, bytes)
+	return true
+}
+
+// countedWith returns the memory that would count against the limit if s held the given bytes.
+func (m *queryMemory) countedWith(s *memoryShare, bytes int64) int64 {
+	counted := m.used + bytes - s.held
+	if m.exceeding != nil {
+		counted -= m.exceeding.held
+	}
+	return counted
 }
 
 func (m *queryMemory) resize(s *memoryShare, bytes int64) {
@@ -133,13 +152,20 @@ func (m *queryMemory) reviewExceeding() {
 	}
 }
 
-// serve admits waiters in their order. It must be called after every change that can make room.
+// serve admits waiters in their order, and then the modest waiters. It must be called after every change that can make room.
 func (m *queryMemory) serve() {
 	m.reviewExceeding()
 	for len(m.waiters) > 0 && m.admit(m.waiters[0], m.waiters[0].wanted) {
 		close(m.waiters[0].granted)
 		m.waiters = slices.Delete(m.waiters, 0, 1)
 	}
+	m.waiters = slices.DeleteFunc(m.waiters, func(s *memoryShare) bool {
+		admitted := m.admitModest(s, s.wanted)
+		if admitted {
+			close(s.granted)
+		}
+		return admitted
+	})
 }
 
 // park notes that, from now on, s keeps its memory for as long as a client likes. Other queries should not have to wait

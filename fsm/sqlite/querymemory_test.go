@@ -88,6 +88,24 @@ func TestQueriesWaitForMemory(t *testing.T) {
 	})
 }
 
+func TestModestQueriesPassLargeOnes(t *testing.T) {
+	withFullNode(t, func(t *testing.T, w *twin) {
+		holder := w.holdMemory()
+		large := w.start(t.Context(), hungryQuery())
+		timed := WithQueryLimits(t.Context(), record.SQLLimits{TimeoutMS: 300})
+		for range 10 {
+			if err := <-w.start(timed, queryOf("SELECT max("+largeValues(3)+") IS NULL")); err != nil {
+				t.Errorf("a query of 6 MB has ended with %v", err)
+			}
+		}
+		if len(large) > 0 {
+			t.Error("the large query has not waited")
+		}
+		holder.Close()
+		w.must(<-large)
+	})
+}
+
 // slowSink takes the given time for each row, unless its context ends.
 type slowSink struct {
 	discardingSink
