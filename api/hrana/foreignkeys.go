@@ -206,7 +206,7 @@ func (s *stream) dropAndCommit(ctx context.Context, drop *statement) ([]record.S
 	}
 	isParent := drop.drops.overlaps(now.parents)
 	pragma := foreignKeysOff
-	if isParent && s.isReplaced(ctx, drop.drops[0], now) {
+	if isParent && drop.drops.overlaps(now.tables) && s.isReplaced(ctx, drop.drops[0], now) {
 		pragma = foreignKeysUnchecked // The children lack their parent until the new table takes its name.
 	}
 	results, err := s.execAfter(ctx, pragma, drop.SQLStatement)

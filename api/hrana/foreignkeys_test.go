@@ -152,6 +152,7 @@ func TestDropAfterPragma(t *testing.T) {
 		"no references":  {off + "UPDATE child SET id = NULL", drop, "", "0"},
 		"renamed":        {off + aside, "DROP TABLE old", violation, "1"},
 		"renamed first":  {off + aside + "CREATE TABLE t AS SELECT * FROM old", "DROP TABLE old", violation, "1"},
+		"dropped":        {off + create + drop, drop, "SQLITE_ERROR", "1"},
 		"missing":        {off, "DROP TABLE absent", "SQLITE_ERROR", "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -376,6 +377,23 @@ func TestEmptyPairChangesNothing(t *testing.T) {
 			t.Errorf("the reminder lives for %v, and the error is %v", life, err)
 		}
 	})
+}
+
+// TestPragmaOutlivesConcurrentEmptyPair renews a reminder while another request restores it with its earlier expiry.
+func TestPragmaOutlivesConcurrentEmptyPair(t *testing.T) {
+	c := connect(t).family(t, "CASCADE")
+	put := record.StatePut{Key: c.reminderKey(), Value: []byte("{}"), TTL: record.Some(600_000)}
+	if _, err := c.Keys.Put(t.Context(), put, nil); err != nil {
+		t.Fatal(err)
+	}
+	c.must(off)
+	other, _ := c.resume(*c.baton, nil)
+	other.forget(t.Context())
+	c.apart(off)
+	if err := other.saveReminder(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.wantRemembered(true)
 }
 
 // TestDropThatMeansCascade sends the copy and the drop of a parent after another stream has sent the pragma.

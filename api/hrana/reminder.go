@@ -180,7 +180,7 @@ func (m *memory) merge(ctx context.Context, d *database) error {
 		return err
 	}
 	m.stored, m.revision, m.expires = theirs.stored, theirs.revision, theirs.expires
-	mine.Owner = 0
+	mine.Owner, mine.Expires = 0, time.Time{} // The other request may have renewed the reminder.
 	if r := theirs.current; r != nil {
 		mine.Used, mine.Lasting = mine.Used && r.Used, mine.Lasting || r.Lasting // A pragma may have begun another migration.
 		maps.Copy(mine.Copies, r.Copies)

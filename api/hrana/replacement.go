@@ -12,12 +12,9 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// isReplaced reports whether a younger table has received the rows of a table, and is ready to take its place.
+// isReplaced reports whether a younger table has received the rows of an existing table, and is ready to take its place.
 func (s *stream) isReplaced(ctx context.Context, table uint32, now *schema) bool {
 	r, original := s.memory.current, now.index(table)
-	if original < 0 {
-		return false
-	}
 	ask := func(sql string) string {
 		value, _ := s.db.value(ctx, "", sql) // After a failure, the drop is checked.
 		return string(value.Bytes)
@@ -50,14 +47,14 @@ func (s *stream) meansCascade(drop *statement) bool {
 		!slices.ContainsFunc(slices.AppendSeq([][]byte{s.body}, maps.Values(s.Stored)), renameWord.Match)
 }
 
-// noteWrites adds the copies and drops among statements to the reminder, or only the copies if err is not nil. If it
+// noteWrites adds the copies, drops and renames among statements to the reminder, or only the copies if err is not nil. If it
 // fails, the reminder stays as it is. It continues even if ctx has ended, because that may be the cause of err.
 func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) {
 	var steps []syntax.Change
 	for _, st := range group {
 		c := syntax.ParseChange(string(st.SQL))
 		isCopy := c.Sources != nil && (c.Op == syntax.OpInsert || c.Op == syntax.OpCreate && c.Type == "table")
-		if isCopy || st.drops != nil && err == nil {
+		if isCopy || err == nil && (st.drops != nil || c.Op == syntax.OpRename) {
 			steps = append(steps, c)
 		}
 		if isCopy && err == nil {
@@ -79,14 +76,23 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 	}
 	r := s.memory.edit()
 	for _, c := range steps {
-		if c.Op == syntax.OpDrop {
-			r.noteDrop(hashName(c.Target.Object), now)
+		target := hashName(c.Target.Object)
+		switch {
+		case c.Op == syntax.OpDrop:
+			if r.Copies[target] == nil {
+				r.Tables = r.Tables.without(tableSet{target})
+			}
+			delete(r.Copies, target)
+			r.Used, r.Owner = r.Used || now.parents.has(target), 0
+		case c.Op == syntax.OpRename && r.FailedCopies[target] != 0:
+			r.FailedCopies[hashName(c.Operand)] = r.FailedCopies[target]
+			delete(r.FailedCopies, target)
 		}
-		seen := newTableSet(c.Target.Object)
+		seen := tableSet{target}
 		for _, name := range c.Sources {
 			if source := hashName(name.Object); !seen.has(source) && (now.tables.has(source) || r.Tables.has(source)) {
 				seen = seen.with(source)
-				s.noteCopy(source, hashName(c.Target.Object), now, err)
+				s.noteCopy(source, target, now, err)
 			}
 		}
 	}
@@ -109,21 +115,13 @@ func (s *stream) noteCopy(source, target uint32, now *schema, err error) {
 	}
 	isStaging := isNew && !r.Tables.has(target) && !now.parents.has(source)
 	isYounger := now.index(target) > now.index(source) || !now.tables.has(target)
-	switch {
-	case err == nil && (r.FailedCopies[source] == target || !now.tables.has(r.FailedCopies[source])):
+	switch held := r.FailedCopies[source]; {
+	case held != target && held != source && now.tables.has(held): // A third table is no second attempt.
+	case err == nil:
 		delete(r.FailedCopies, source)
-	case err != nil && r.Copies[source] != nil && isYounger && (sqltext.IsKeyError(err) || !isStaging):
+	case r.Copies[source] != nil && isYounger && (sqltext.IsKeyError(err) || !isStaging):
 		r.FailedCopies[source] = target
 	}
-}
-
-func (r *reminder) noteDrop(table uint32, now *schema) {
-	if r.Copies[table] == nil {
-		r.Tables = r.Tables.without(tableSet{table})
-	}
-	delete(r.Copies, table)
-	r.Used = r.Used || now.parents.has(table)
-	r.Owner = 0
 }
 
 // awaitsDrop removes the copies whose source or targets are gone, and reports whether any copy remains.

@@ -2,6 +2,7 @@ package sqltext
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -18,13 +19,13 @@ type Rebuilds struct {
 
 // A table holds what a connection has done to a table.
 type table struct {
-	creation   int    // the number of its CREATE TABLE, or 0 if the connection has not sent that
-	copy       string // the younger table that has received its rows, unless the last such copy has failed
-	isCopy     bool   // It has received the rows of an older table.
-	formerName string // its name before it was renamed, unless it is a copy
-	scratch    bool   // It was created with foreign keys off, and is not the copy of a table that is gone.
-	heldFor    string // the target of its failed copy, if its next drop is refused
-	setAside   bool   // It got its name while the connection asked for legacy_alter_table.
+	creation   int             // the number of its CREATE TABLE, or 0 if the connection has not sent that
+	copies     map[string]bool // the younger tables that have received its rows since the last failure
+	isCopy     bool            // It has received the rows of an older table.
+	formerName string          // its name before it was renamed, unless it is a copy
+	scratch    bool            // It was created with foreign keys off, and is not the copy of a table that is gone.
+	heldFor    string          // the target of its failed copy, if its next drop is refused
+	setAside   bool            // It got its name while the connection asked for legacy_alter_table.
 }
 
 // Note records a statement that the connection has sent, and its error.
@@ -34,17 +35,24 @@ func (r *Rebuilds) Note(s *Statement, err error, keysOff bool) {
 		if name, value, set := s.Pragma(); set && name == "legacy_alter_table" {
 			r.legacy = IsOn(value)
 		}
-	case s.createsTable():
+	case s.Word(0) == "CREATE" && (s.Word(1) == "TABLE" || s.Word(2) == "TABLE"):
 		r.creations++
-		t := r.table(s.target())
+		t := r.table(s.subject())
 		t.creation, t.scratch = r.creations, keysOff && ok
 	case ok && s.DropsTable():
-		r.table(r.table(s.tableAfter("TABLE")).copy).scratch = false
-		delete(r.tables, s.tableAfter("TABLE"))
+		for name := range r.table(s.subject()).copies {
+			r.table(name).scratch = false
+		}
+		delete(r.tables, s.subject())
 	case ok && s.renamesTable():
-		r.noteRename(s.tableAfter("TABLE"), s.name(len(s.Tokens)-1))
+		renamed := &table{copies: map[string]bool{}, heldFor: r.table(s.subject()).heldFor, setAside: r.legacy}
+		if !r.table(s.subject()).isCopy {
+			renamed.formerName = s.subject()
+		}
+		delete(r.tables, s.subject())
+		r.tables[s.name(len(s.Tokens)-1)] = renamed
 	}
-	if r.creations > 0 && s.target() != "" {
+	if r.creations > 0 && s.subject() != "" {
 		r.noteCopy(s, err, keysOff)
 	}
 }
@@ -55,32 +63,24 @@ func (r *Rebuilds) table(name string) *table {
 		r.tables = map[string]*table{}
 	}
 	if r.tables[name] == nil {
-		r.tables[name] = &table{}
+		r.tables[name] = &table{copies: map[string]bool{}}
 	}
 	return r.tables[name]
-}
-
-func (r *Rebuilds) noteRename(from, to string) {
-	renamed := &table{setAside: r.legacy}
-	if !r.table(from).isCopy {
-		renamed.formerName = from
-	}
-	delete(r.tables, from)
-	r.tables[to] = renamed
 }
 
 // noteCopy records the tables that s copies into a younger table. If it has failed with foreign keys off, they are held,
 // except for a staging table whose copy would fail in SQLite too.
 func (r *Rebuilds) noteCopy(s *Statement, err error, keysOff bool) {
 	for _, name := range s.sources() {
-		switch t, target := r.table(name), r.table(s.target()); {
+		switch t, target := r.table(name), r.table(s.subject()); {
 		case t.creation >= target.creation:
-		case err != nil && (r.HoldsAll || keysOff && (IsKeyError(err) || !t.scratch)):
-			t.copy, t.heldFor = "", s.target()
-		case err != nil:
-			t.copy = ""
-		case t.heldFor == s.target() || r.table(t.heldFor).creation == 0: // A copy into a third table is no second attempt.
-			t.copy, t.heldFor, target.isCopy = s.target(), "", true
+		case t.heldFor != "" && t.heldFor != s.subject() && r.table(t.heldFor).creation > 0: // A third table is no second attempt.
+		case err == nil:
+			t.copies[s.subject()], t.heldFor, target.isCopy = true, "", true
+		case r.HoldsAll || keysOff && (IsKeyError(err) || !t.scratch):
+			t.copies, t.heldFor = map[string]bool{}, s.subject()
+		default:
+			clear(t.copies)
 		}
 	}
 }
@@ -89,13 +89,9 @@ func (r *Rebuilds) noteCopy(s *Statement, err error, keysOff bool) {
 // once for each failed copy.
 func (r *Rebuilds) CheckDrops(request []Statement) error {
 	for _, s := range request {
-		if !s.DropsTable() {
-			continue
-		}
-		name := s.tableAfter("TABLE")
-		reads := func(s Statement) bool { return slices.Contains(s.sources(), name) }
-		if t := r.table(name); t.heldFor != "" && !slices.ContainsFunc(request, reads) {
-			t.heldFor = ""
+		reads := func(other Statement) bool { return slices.Contains(other.sources(), s.subject()) }
+		if s.DropsTable() && r.table(s.subject()).heldFor != "" && !slices.ContainsFunc(request, reads) {
+			r.table(s.subject()).heldFor = ""
 			return fmt.Errorf(NotCopied, s.SQL)
 		}
 	}
@@ -129,9 +125,11 @@ func (r *Rebuilds) Excuses(request []Statement, err error, hasRow func(query str
 		return s.Word(0) == "CREATE" || s.Word(0) == "DROP" || s.renamesTable()
 	}
 	// A copy that has the table's former name is no replacement, because the references have followed the rename.
-	name := s.tableAfter("TABLE")
-	t := r.table(name)
-	return r.table(t.copy).isCopy && t.copy != t.formerName && !t.setAside && hasRow(FilledQuery(name, t.copy))
+	t := r.table(s.subject())
+	replaces := func(c string) bool {
+		return r.table(c).isCopy && c != t.formerName && hasRow(FilledQuery(s.subject(), c))
+	}
+	return !t.setAside && slices.ContainsFunc(slices.Sorted(maps.Keys(t.copies)), replaces)
 }
 
 // IsKeyError reports whether err comes from a check of foreign keys.
@@ -155,35 +153,33 @@ func (s *Statement) renamesTable() bool {
 	return s.Word(0) == "ALTER" && s.Word(len(s.Tokens)-3) == "RENAME" && s.Word(len(s.Tokens)-2) == "TO"
 }
 
-func (s *Statement) createsTable() bool {
-	return s.Word(0) == "CREATE" && (s.Word(1) == "TABLE" || s.Word(2) == "TABLE")
-}
-
-// target returns the table that s creates or inserts into, or "" if there is none.
-func (s *Statement) target() string {
-	if s.createsTable() {
-		return s.tableAfter("TABLE")
-	}
-	return s.tableAfter("INTO")
-}
-
-// sources returns the names that follow FROM or JOIN.
-func (s *Statement) sources() (names []string) {
+// subject returns the table that s creates, alters, drops or inserts into, or "" if there is none.
+func (s *Statement) subject() string {
 	for i, t := range s.Tokens {
-		if strings.EqualFold(t.Text, "FROM") || strings.EqualFold(t.Text, "JOIN") {
+		if strings.EqualFold(t.Text, "TABLE") || strings.EqualFold(t.Text, "INTO") {
+			return s.tableAt(i + 1)
+		}
+	}
+	return ""
+}
+
+// sources returns the tables in the FROM clauses.
+func (s *Statement) sources() (names []string) {
+	inFrom := []bool{false} // for each open parenthesis, whether its current clause is FROM
+	for i := range s.Tokens {
+		switch word, depth := s.Word(i), len(inFrom)-1; word {
+		case "FROM", "SELECT", "VALUES", "WHERE", "GROUP", "ORDER":
+			inFrom[depth] = word == "FROM"
+		case "(":
+			inFrom = append(inFrom, inFrom[depth])
+		case ")":
+			inFrom = inFrom[:max(depth, 1)]
+		}
+		if inFrom[len(inFrom)-1] && slices.Contains([]string{"FROM", "JOIN", ",", "("}, s.Word(i)) {
 			names = append(names, s.tableAt(i+1))
 		}
 	}
 	return names
-}
-
-// tableAfter returns the name that follows the first use of a keyword, or "" if s lacks the keyword.
-func (s *Statement) tableAfter(keyword string) string {
-	i := slices.IndexFunc(s.Tokens, func(t Token) bool { return strings.EqualFold(t.Text, keyword) })
-	if i < 0 {
-		return ""
-	}
-	return s.tableAt(i + 1)
 }
 
 // tableAt returns the name that begins at token i, without its schema and without IF [NOT] EXISTS.

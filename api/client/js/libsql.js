@@ -212,7 +212,13 @@ function parseChange({ words: [verb], body: { sql } }) {
   const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
   if (start < 0) return { verb: '', name: '', newName: '', sources: [] };
   const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
-  const sources = words.flatMap((word, i) => (word === 'FROM' || word === 'JOIN' ? [nameAt(i + 1)] : []));
+  const inFrom = [false]; // for each open parenthesis, innermost first, whether its current clause is FROM
+  const sources = words.flatMap((word, i) => {
+    if (word === '(') inFrom.unshift(inFrom[0]);
+    if (word === ')') inFrom.shift();
+    if (['FROM', 'SELECT', 'VALUES', 'WHERE', 'GROUP', 'ORDER'].includes(word)) inFrom[0] = word === 'FROM';
+    return inFrom[0] && ['FROM', 'JOIN', ',', '('].includes(word) ? [nameAt(i + 1)] : [];
+  });
   return { verb, name: nameAt(start + 1), newName, sources };
 }
 
@@ -652,8 +658,7 @@ class Connection {
 
   /** @type {(group: Prepared[]) => Promise<Reply[]>} */
   #writeWithKeysOff(group) {
-    /** @type {(sql: string) => Promise<boolean>} */
-    const hasRow = sql => this.#database.read(bare(sql)).then(({ rows }) => !!rows?.length, () => false);
+    const hasRow = (/** @type {string} */ sql) => this.#database.read(bare(sql)).then(({ rows }) => !!rows?.length, () => false);
     return this.#writeAfter('PRAGMA foreign_keys=OFF', group).catch(async error => {
       if (!await this.#keys.rebuilds.excuses(group, error, hasRow)) throw error;
       return this.#writeAfter('PRAGMA foreign_keys=UNCHECKED', group);
@@ -839,8 +844,8 @@ class Rebuilds {
   legacy = false;
   #creations = 0;
   /** What the client has done to each table, as in internal/sqltext/rebuild.go.
-   *  @type {Record<string, {creation: number, copy?: string, formerName?: string, isCopy?: boolean, scratch?: boolean,
-   *    heldFor?: string, setAside?: boolean}>} */
+   *  @type {Record<string, {creation: number, copies?: Set<string>, formerName?: string, isCopy?: boolean,
+   *    scratch?: boolean, heldFor?: string, setAside?: boolean}>} */
   #tables = Object.create(null);
 
   /** @param {string} name */
@@ -849,18 +854,18 @@ class Rebuilds {
   /** Records a write and its error, if it has failed. It adds the remedy to the error of a drop.
    *  @type {(write: Prepared, keysOff: boolean, error?: unknown) => void} */
   note(write, keysOff, error = undefined) {
-    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name);
+    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name), { heldFor } = table;
     if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
     for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
-      if (!error && source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
-      source.copy = error ? undefined : name;
-      source.heldFor = error && keysOff && (isKeyError(error) || !source.scratch) ? name : '';
+      if (source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
+      source.copies = error ? undefined : (source.copies ?? new Set()).add(name);
+      if (!error || (keysOff && (isKeyError(error) || !source.scratch))) source.heldFor = error ? name : '';
       table.isCopy ||= !error;
     }
     if (verb === 'DROP' && isKeyError(error) && !error.message.endsWith(REMEDY)) error.message += `: ${REMEDY}`;
     if (error || (verb !== 'DROP' && !newName)) return;
-    if (newName) this.#tables[newName] = { creation: 0, formerName: table.isCopy ? '' : name, setAside: this.legacy };
-    if (table.copy) this.#table(table.copy).scratch = false;
+    if (newName) this.#tables[newName] = { creation: 0, formerName: table.isCopy ? '' : name, heldFor, setAside: this.legacy };
+    for (const copy of table.copies ?? []) this.#table(copy).scratch = false;
     delete this.#tables[name];
   }
 
@@ -883,11 +888,11 @@ class Rebuilds {
     const keepsRows = writes.every(({ words }, i) => ['CREATE', 'DROP'].includes(words[0]) || changes[i].newName);
     if (!isKeyError(error) || !keepsRows) return false;
     for (const { name } of changes.filter(({ verb }) => verb === 'DROP')) {
-      const { copy = '', formerName, setAside } = this.#table(name);
+      const { copies = [], formerName, setAside } = this.#table(name);
       // The references follow a rename, so they would miss a copy that has the former name.
-      if (!this.#table(copy).isCopy || copy === formerName || setAside) return false;
-      const [original, filled] = [name, copy].map(table => `EXISTS (SELECT 1 FROM "${table.replaceAll('"', '""')}")`);
-      if (!await hasRow(`SELECT 1 WHERE ${original} <= ${filled}`)) return false;
+      const candidates = [...copies].filter(copy => this.#table(copy).isCopy && copy !== formerName);
+      const [original, ...filled] = [name, ...candidates].map(table => `EXISTS (SELECT 1 FROM "${table.replaceAll('"', '""')}")`);
+      if (setAside || !filled.length || !await hasRow(`SELECT 1 WHERE ${original} <= (${filled.join(' OR ')})`)) return false;
     }
     return true;
   }

@@ -165,8 +165,7 @@ export class Connection {
 
   /** @type {(group: Prepared[]) => Promise<Reply[]>} */
   #writeWithKeysOff(group) {
-    /** @type {(sql: string) => Promise<boolean>} */
-    const hasRow = sql => this.#database.read(bare(sql)).then(({ rows }) => !!rows?.length, () => false);
+    const hasRow = (/** @type {string} */ sql) => this.#database.read(bare(sql)).then(({ rows }) => !!rows?.length, () => false);
     return this.#writeAfter('PRAGMA foreign_keys=OFF', group).catch(async error => {
       if (!await this.#keys.rebuilds.excuses(group, error, hasRow)) throw error;
       return this.#writeAfter('PRAGMA foreign_keys=UNCHECKED', group);

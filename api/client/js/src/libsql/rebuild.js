@@ -17,8 +17,8 @@ export class Rebuilds {
   legacy = false;
   #creations = 0;
   /** What the client has done to each table, as in internal/sqltext/rebuild.go.
-   *  @type {Record<string, {creation: number, copy?: string, formerName?: string, isCopy?: boolean, scratch?: boolean,
-   *    heldFor?: string, setAside?: boolean}>} */
+   *  @type {Record<string, {creation: number, copies?: Set<string>, formerName?: string, isCopy?: boolean,
+   *    scratch?: boolean, heldFor?: string, setAside?: boolean}>} */
   #tables = Object.create(null);
 
   /** @param {string} name */
@@ -27,18 +27,18 @@ export class Rebuilds {
   /** Records a write and its error, if it has failed. It adds the remedy to the error of a drop.
    *  @type {(write: Prepared, keysOff: boolean, error?: unknown) => void} */
   note(write, keysOff, error = undefined) {
-    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name);
+    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name), { heldFor } = table;
     if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
     for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
-      if (!error && source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
-      source.copy = error ? undefined : name;
-      source.heldFor = error && keysOff && (isKeyError(error) || !source.scratch) ? name : '';
+      if (source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
+      source.copies = error ? undefined : (source.copies ?? new Set()).add(name);
+      if (!error || (keysOff && (isKeyError(error) || !source.scratch))) source.heldFor = error ? name : '';
       table.isCopy ||= !error;
     }
     if (verb === 'DROP' && isKeyError(error) && !error.message.endsWith(REMEDY)) error.message += `: ${REMEDY}`;
     if (error || (verb !== 'DROP' && !newName)) return;
-    if (newName) this.#tables[newName] = { creation: 0, formerName: table.isCopy ? '' : name, setAside: this.legacy };
-    if (table.copy) this.#table(table.copy).scratch = false;
+    if (newName) this.#tables[newName] = { creation: 0, formerName: table.isCopy ? '' : name, heldFor, setAside: this.legacy };
+    for (const copy of table.copies ?? []) this.#table(copy).scratch = false;
     delete this.#tables[name];
   }
 
@@ -61,11 +61,11 @@ export class Rebuilds {
     const keepsRows = writes.every(({ words }, i) => ['CREATE', 'DROP'].includes(words[0]) || changes[i].newName);
     if (!isKeyError(error) || !keepsRows) return false;
     for (const { name } of changes.filter(({ verb }) => verb === 'DROP')) {
-      const { copy = '', formerName, setAside } = this.#table(name);
+      const { copies = [], formerName, setAside } = this.#table(name);
       // The references follow a rename, so they would miss a copy that has the former name.
-      if (!this.#table(copy).isCopy || copy === formerName || setAside) return false;
-      const [original, filled] = [name, copy].map(table => `EXISTS (SELECT 1 FROM "${table.replaceAll('"', '""')}")`);
-      if (!await hasRow(`SELECT 1 WHERE ${original} <= ${filled}`)) return false;
+      const candidates = [...copies].filter(copy => this.#table(copy).isCopy && copy !== formerName);
+      const [original, ...filled] = [name, ...candidates].map(table => `EXISTS (SELECT 1 FROM "${table.replaceAll('"', '""')}")`);
+      if (setAside || !filled.length || !await hasRow(`SELECT 1 WHERE ${original} <= (${filled.join(' OR ')})`)) return false;
     }
     return true;
   }

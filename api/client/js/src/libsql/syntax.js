@@ -112,7 +112,13 @@ export function parseChange({ words: [verb], body: { sql } }) {
   const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
   if (start < 0) return { verb: '', name: '', newName: '', sources: [] };
   const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
-  const sources = words.flatMap((word, i) => (word === 'FROM' || word === 'JOIN' ? [nameAt(i + 1)] : []));
+  const inFrom = [false]; // for each open parenthesis, innermost first, whether its current clause is FROM
+  const sources = words.flatMap((word, i) => {
+    if (word === '(') inFrom.unshift(inFrom[0]);
+    if (word === ')') inFrom.shift();
+    if (['FROM', 'SELECT', 'VALUES', 'WHERE', 'GROUP', 'ORDER'].includes(word)) inFrom[0] = word === 'FROM';
+    return inFrom[0] && ['FROM', 'JOIN', ',', '('].includes(word) ? [nameAt(i + 1)] : [];
+  });
   return { verb, name: nameAt(start + 1), newName, sources };
 }
 

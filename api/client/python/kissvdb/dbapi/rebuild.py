@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections import defaultdict
-from dataclasses import dataclass
-from typing import Callable, Dict, List, Optional
+from dataclasses import dataclass, field
+from typing import Callable, Dict, Iterator, List, Optional, Set
 
 from ..errors import Error
 from .parse import Statement, all_tokens, unquote
@@ -29,7 +29,7 @@ class _Table:
     """What a connection has done to a table."""
 
     creation: int = 0  # the number of its CREATE TABLE
-    copy: str = ""  # the younger table that has received its rows
+    copies: Set[str] = field(default_factory=set)  # the younger tables that have received its rows
     former_name: str = ""  # its name before it was renamed, unless it is a copy
     is_copy: bool = False  # It has received an older table's rows.
     scratch: bool = False  # It was created with keys off, and is no copy of a table that is gone.
@@ -52,38 +52,37 @@ class Rebuilds:
         if "TABLE" not in upper and not (self._creations and "FROM" in upper):
             return
         ok, words = error is None, _words(sql)
-        creates = words[0] == "CREATE" and "TABLE" in words[:3]
-        name = _name_after("TABLE" if creates or words[1:2] == ["TABLE"] else "INTO", words)
+        names = (_name_at(i + 1, words) for i, w in enumerate(words) if w in ("TABLE", "INTO"))
+        name = next(names, "")
         table = self._tables[name]
-        if creates:
+        if words[0] == "CREATE" and "TABLE" in words[:3]:
             self._creations += 1
             table.creation, table.scratch = self._creations, keys_off and ok
-        for start in (i + 1 for i, word in enumerate(words) if word in ("FROM", "JOIN")):
-            original = self._tables[_name_at(start, words)]
-            detour = ok and original.held_for != name and self._tables[original.held_for].creation
-            if name and original.creation < table.creation and not detour:
-                needed = not original.scratch or bool(_KEY_ERROR.search(error or ""))
-                original.copy = name if ok else ""
-                original.held_for = name if not ok and keys_off and needed else ""
+        for source in (self._tables[source] for source in _sources(words)):
+            detour = source.held_for not in ("", name) and self._tables[source.held_for].creation
+            if name and source.creation < table.creation and not detour:
+                holds = keys_off and (not source.scratch or _KEY_ERROR.search(error or ""))
+                source.copies = source.copies | {name} if ok else set()
+                source.held_for = "" if ok else name if holds else source.held_for
                 table.is_copy |= ok
         if ok and _renames(words):
-            former = "" if self._tables.pop(name).is_copy else name
-            self._tables[unquote(words[-1])] = _Table(former_name=former, set_aside=self.legacy)
+            renamed = _Table(held_for=table.held_for, set_aside=self.legacy)
+            renamed.former_name = "" if self._tables.pop(name).is_copy else name
+            self._tables[unquote(words[-1])] = renamed
         elif ok and words[:2] == ["DROP", "TABLE"]:
-            self._tables[self._tables.pop(name).copy].scratch = False
+            for copy in self._tables.pop(name).copies:
+                self._tables[copy].scratch = False
 
-    def check_drop(self, drop: Statement) -> None:
-        """Refuse, once for each failure, to drop a table whose copy has failed."""
-        if self._tables[_table(drop)].held_for:
-            self._tables[_table(drop)].held_for = ""
+    def check_drop(self, drop: Statement) -> bool:
+        """Refuse once to drop a table whose copy has failed, or report whether it is set aside."""
+        table = self._tables[_name_at(2, _words(drop.sql))]
+        if table.held_for:
+            table.held_for = ""
             raise sqlite3.OperationalError(
                 f"{drop.sql} was not run, because copying the table's rows has failed: "
                 "copy them first, or repeat the statement to discard them"
             )
-
-    def is_set_aside(self, drop: Statement) -> bool:
-        """Report whether others refer to the table only because legacy_alter_table was refused."""
-        return self._tables[_table(drop)].set_aside
+        return table.set_aside
 
     def excuses(self, statement: Statement, error: Error, keys_on: Optional[bool]) -> bool:
         """Report whether to repeat a refused statement unchecked, or add the remedy to `error`."""
@@ -93,14 +92,14 @@ class Rebuilds:
             # The keys that refer to the replacement are invalid until it has its unique indexes.
             changes_no_row = statement.verb in ("CREATE", "DROP") or _renames(_words(statement.sql))
             return keys_on is False and changes_no_row
-        name = _table(statement)
+        name = _name_at(2, _words(statement.sql))
         table = self._tables[name]
         # The references follow a rename, so they would miss a copy that has the former name.
-        copied = self._tables[table.copy].is_copy and table.copy != table.former_name
-        keys_off = keys_on is False or keys_on is None and table.copy.startswith(_ALEMBIC_PREFIX)
-        if keys_off and copied and not table.set_aside:
-            if self._has_row(_FILLED.format(*(n.replace('"', '""') for n in (name, table.copy)))):
-                return True
+        for copy in sorted(table.copies - {table.former_name}):
+            keys_off = keys_on is False or keys_on is None and copy.startswith(_ALEMBIC_PREFIX)
+            if keys_off and self._tables[copy].is_copy and not table.set_aside:
+                if self._has_row(_FILLED.format(*(n.replace('"', '""') for n in (name, copy)))):
+                    return True
         error.message += f": {_REMEDY}"
         return False
 
@@ -114,12 +113,17 @@ def _renames(words: List[str]) -> bool:
     return words[0] == "ALTER" and words[-3:-1] == ["RENAME", "TO"]
 
 
-def _table(drop: Statement) -> str:
-    return _name_after("TABLE", _words(drop.sql))
-
-
-def _name_after(keyword: str, words: List[str]) -> str:
-    return _name_at(words.index(keyword) + 1, words) if keyword in words else ""
+def _sources(words: List[str]) -> Iterator[str]:
+    in_from = [False]  # for each open parenthesis, whether its current clause is FROM
+    for i, word in enumerate(words):
+        if word in ("FROM", "SELECT", "VALUES", "WHERE", "GROUP", "ORDER"):
+            in_from[-1] = word == "FROM"
+        elif word == "(":
+            in_from.append(in_from[-1])
+        elif word == ")" and len(in_from) > 1:
+            in_from.pop()
+        if in_from[-1] and word in ("FROM", "JOIN", ",", "("):
+            yield _name_at(i + 1, words)
 
 
 def _name_at(start: int, words: List[str]) -> str:

@@ -207,12 +207,9 @@ class Session:
         Programs for sqlite3 expect foreign keys to be off by default, and rebuild a table by
         dropping it. That must not cascade to the rows that refer to it.
         """
-        guarded = False
-        if statement.drops_table:
-            guarded = not self._foreign_keys or self._rebuilds.is_set_aside(statement)
-            self._rebuilds.check_drop(statement)
+        set_aside = statement.drops_table and self._rebuilds.check_drop(statement)
         try:
-            return self._write(body, guarded)
+            return self._write(body, set_aside or statement.drops_table and not self._foreign_keys)
         except Error as error:
             if self.transaction or not self._rebuilds.excuses(statement, error, self._foreign_keys):
                 raise
