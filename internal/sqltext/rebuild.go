@@ -20,6 +20,7 @@ type Rebuilds struct {
 // A table holds what a connection has done to a table.
 type table struct {
 	creation   int             // the number of its CREATE TABLE, or 0 if the connection has not sent that
+	mayBeOld   bool            // That CREATE TABLE has failed or had IF NOT EXISTS, so it may not have created the table.
 	copies     map[string]bool // the younger tables that have received its rows since the last failure
 	isCopy     bool            // It has received the rows of an older table.
 	formerName string          // its name before it was renamed, unless it is a copy
@@ -38,7 +39,7 @@ func (r *Rebuilds) Note(s *Statement, err error, keysOff bool) {
 	case s.Word(0) == "CREATE" && (s.Word(1) == "TABLE" || s.Word(2) == "TABLE"):
 		r.creations++
 		t := r.table(s.subject())
-		t.creation, t.scratch = r.creations, keysOff && ok
+		t.creation, t.scratch, t.mayBeOld = r.creations, keysOff && ok, !ok || s.Word(2) == "IF"
 	case ok && s.DropsTable():
 		for name := range r.table(s.subject()).copies {
 			r.table(name).scratch = false
@@ -73,7 +74,7 @@ func (r *Rebuilds) table(name string) *table {
 func (r *Rebuilds) noteCopy(s *Statement, err error, keysOff bool) {
 	for _, name := range s.sources() {
 		switch t, target := r.table(name), r.table(s.subject()); {
-		case t.creation >= target.creation:
+		case t == target, target.creation == 0, t.creation > target.creation && !t.mayBeOld:
 		case t.heldFor != "" && t.heldFor != s.subject() && r.table(t.heldFor).creation > 0: // A third table is no second attempt.
 		case err == nil:
 			t.copies[s.subject()], t.heldFor, target.isCopy = true, "", true

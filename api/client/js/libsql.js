@@ -210,7 +210,7 @@ function parseChange({ words: [verb], body: { sql } }) {
   const words = tokens.filter(token => !['IF', 'NOT', 'EXISTS', ';'].includes(token));
   const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
   const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
-  if (start < 0) return { verb: '', name: '', newName: '', sources: [] };
+  if (start < 0) return { verb: '', name: '', newName: '', sources: [], ifExists: false };
   const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
   const inFrom = [false]; // for each open parenthesis, innermost first, whether its current clause is FROM
   const sources = words.flatMap((word, i) => {
@@ -219,7 +219,7 @@ function parseChange({ words: [verb], body: { sql } }) {
     if (['FROM', 'SELECT', 'VALUES', 'WHERE', 'GROUP', 'ORDER'].includes(word)) inFrom[0] = word === 'FROM';
     return inFrom[0] && ['FROM', 'JOIN', ',', '('].includes(word) ? [nameAt(i + 1)] : [];
   });
-  return { verb, name: nameAt(start + 1), newName, sources };
+  return { verb, name: nameAt(start + 1), newName, sources, ifExists: tokens[2] === 'IF' };
 }
 
 /** Splits a script into its statements. A trigger contains semicolons, and ends with `; END`.
@@ -844,8 +844,8 @@ class Rebuilds {
   legacy = false;
   #creations = 0;
   /** What the client has done to each table, as in internal/sqltext/rebuild.go.
-   *  @type {Record<string, {creation: number, copies?: Set<string>, formerName?: string, isCopy?: boolean,
-   *    scratch?: boolean, heldFor?: string, setAside?: boolean}>} */
+   *  @type {Record<string, {creation: number, mayBeOld?: boolean, copies?: Set<string>, formerName?: string,
+   *    isCopy?: boolean, scratch?: boolean, heldFor?: string, setAside?: boolean}>} */
   #tables = Object.create(null);
 
   /** @param {string} name */
@@ -854,9 +854,11 @@ class Rebuilds {
   /** Records a write and its error, if it has failed. It adds the remedy to the error of a drop.
    *  @type {(write: Prepared, keysOff: boolean, error?: unknown) => void} */
   note(write, keysOff, error = undefined) {
-    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name), { heldFor } = table;
-    if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
-    for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
+    const { verb, name, newName, sources, ifExists } = parseChange(write), table = this.#table(name), { heldFor } = table;
+    const mayBeOld = !!error || ifExists;
+    if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error, mayBeOld });
+    for (const source of sources.filter(source => source !== name).map(name => this.#table(name))) {
+      if ((source.mayBeOld ? 0 : source.creation) >= table.creation) continue;
       if (source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
       source.copies = error ? undefined : (source.copies ?? new Set()).add(name);
       if (!error || (keysOff && (isKeyError(error) || !source.scratch))) source.heldFor = error ? name : '';

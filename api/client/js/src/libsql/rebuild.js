@@ -17,8 +17,8 @@ export class Rebuilds {
   legacy = false;
   #creations = 0;
   /** What the client has done to each table, as in internal/sqltext/rebuild.go.
-   *  @type {Record<string, {creation: number, copies?: Set<string>, formerName?: string, isCopy?: boolean,
-   *    scratch?: boolean, heldFor?: string, setAside?: boolean}>} */
+   *  @type {Record<string, {creation: number, mayBeOld?: boolean, copies?: Set<string>, formerName?: string,
+   *    isCopy?: boolean, scratch?: boolean, heldFor?: string, setAside?: boolean}>} */
   #tables = Object.create(null);
 
   /** @param {string} name */
@@ -27,9 +27,11 @@ export class Rebuilds {
   /** Records a write and its error, if it has failed. It adds the remedy to the error of a drop.
    *  @type {(write: Prepared, keysOff: boolean, error?: unknown) => void} */
   note(write, keysOff, error = undefined) {
-    const { verb, name, newName, sources } = parseChange(write), table = this.#table(name), { heldFor } = table;
-    if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error });
-    for (const source of sources.map(name => this.#table(name)).filter(({ creation }) => creation < table.creation)) {
+    const { verb, name, newName, sources, ifExists } = parseChange(write), table = this.#table(name), { heldFor } = table;
+    const mayBeOld = !!error || ifExists;
+    if (verb === 'CREATE') Object.assign(table, { creation: ++this.#creations, scratch: keysOff && !error, mayBeOld });
+    for (const source of sources.filter(source => source !== name).map(name => this.#table(name))) {
+      if ((source.mayBeOld ? 0 : source.creation) >= table.creation) continue;
       if (source.heldFor && source.heldFor !== name && this.#table(source.heldFor).creation) continue;
       source.copies = error ? undefined : (source.copies ?? new Set()).add(name);
       if (!error || (keysOff && (isKeyError(error) || !source.scratch))) source.heldFor = error ? name : '';

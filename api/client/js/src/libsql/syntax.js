@@ -110,7 +110,7 @@ export function parseChange({ words: [verb], body: { sql } }) {
   const words = tokens.filter(token => !['IF', 'NOT', 'EXISTS', ';'].includes(token));
   const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
   const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
-  if (start < 0) return { verb: '', name: '', newName: '', sources: [] };
+  if (start < 0) return { verb: '', name: '', newName: '', sources: [], ifExists: false };
   const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
   const inFrom = [false]; // for each open parenthesis, innermost first, whether its current clause is FROM
   const sources = words.flatMap((word, i) => {
@@ -119,7 +119,7 @@ export function parseChange({ words: [verb], body: { sql } }) {
     if (['FROM', 'SELECT', 'VALUES', 'WHERE', 'GROUP', 'ORDER'].includes(word)) inFrom[0] = word === 'FROM';
     return inFrom[0] && ['FROM', 'JOIN', ',', '('].includes(word) ? [nameAt(i + 1)] : [];
   });
-  return { verb, name: nameAt(start + 1), newName, sources };
+  return { verb, name: nameAt(start + 1), newName, sources, ifExists: tokens[2] === 'IF' };
 }
 
 /** Splits a script into its statements. A trigger contains semicolons, and ends with `; END`.

@@ -29,6 +29,7 @@ class _Table:
     """What a connection has done to a table."""
 
     creation: int = 0  # the number of its CREATE TABLE
+    may_be_old: bool = False  # That CREATE TABLE has failed or had IF NOT EXISTS.
     copies: Set[str] = field(default_factory=set)  # the younger tables that have received its rows
     former_name: str = ""  # its name before it was renamed, unless it is a copy
     is_copy: bool = False  # It has received an older table's rows.
@@ -58,9 +59,11 @@ class Rebuilds:
         if words[0] == "CREATE" and "TABLE" in words[:3]:
             self._creations += 1
             table.creation, table.scratch = self._creations, keys_off and ok
+            table.may_be_old = not ok or "IF" in words[:3]
         for source in (self._tables[source] for source in _sources(words)):
             detour = source.held_for not in ("", name) and self._tables[source.held_for].creation
-            if name and source.creation < table.creation and not detour:
+            is_older = (0 if source.may_be_old else source.creation) < table.creation
+            if name and is_older and source is not table and not detour:
                 holds = keys_off and (not source.scratch or _KEY_ERROR.search(error or ""))
                 source.copies = source.copies | {name} if ok else set()
                 source.held_for = "" if ok else name if holds else source.held_for
