@@ -65,14 +65,18 @@ func TestRelease(t *testing.T) {
 }
 
 // runClientTests runs the tests of one version's clients and drivers against the nodes of another version.
-// These tests start nodes in-process, so it merges the two source trees. The examples in docs belong to the clients.
+// These tests start nodes in-process, so it merges the two source trees. The examples in docs belong to the clients, and
+// the clients keep their own version of the internal packages that they share with the nodes.
 func runClientTests(t *testing.T, clients, nodes release.Tree) {
 	const join = `cp -r "$1"/{go.mod,go.sum,api,e2e,fsm,internal,node,replication} "$2"
 		rm -r "$2"/{api/client,e2e/clients,e2e/sqldriver}
 		cp -r "$0/api/client" "$2/api"
 		cp -r "$0/docs" "$2"
 		cp -r "$0"/e2e/{clients,sqldriver} "$2/e2e"
-		cp testdata/awaitleader_test.go "$2/e2e/clients"`
+		cp testdata/awaitleader_test.go "$2/e2e/clients"
+		mkdir "$2/internal/ofclients"
+		cp -r "$0"/internal/{quickjson,sqltext} "$2/internal/ofclients"
+		find "$2/api/client" -name '*.go' -exec sed -i -E 's,internal/(quickjson|sqltext)",internal/ofclients/\1",' {} +`
 	joined := t.TempDir()
 	harness.Output(t, exec.Command("bash", "-e", "-c", join, clients.Source, nodes.Source, joined))
 	harness.Output(t, exec.Command("go", "-C", joined, "test", "-vet=off", "./e2e/clients", "./e2e/sqldriver"))
