@@ -9,6 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/search"
 )
 
@@ -77,9 +78,9 @@ func unknownCommand(parent *kong.Node, word string) error {
 	}
 	reason := "unknown command " + quoteValue(word)
 	if nearest == nil {
-		return &usageError{reason: reason + "; see " + parent.FullPath() + " --help"}
+		return &usage.Error{Reason: reason + "; see " + parent.FullPath() + " --help"}
 	}
-	return &usageError{reason: reason + "; did you mean " + strings.Join(nearest, " or ") + "?"}
+	return &usage.Error{Reason: reason + "; did you mean " + strings.Join(nearest, " or ") + "?"}
 }
 
 // attachValues rewrites "--sort -age" as "--sort=-age", because the parser would mistake "-age" for short

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/backup"
 	"github.com/kissvdb/kissvdb/node/offline"
@@ -261,12 +262,12 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	if !c.Replay && (c.Moment != Moment{} || c.Temp != "") {
-		return &usageError{"--replay", "is required with --to, --cluster and --temp"}
+		return usage.Invalid("--replay", "is required with --to, --cluster and --temp")
 	}
 	from := c.source(c.From, p)
 	if c.Repair {
 		if !from.IsRepository() {
-			return &usageError{"--repair", "is for a folder or bucket of backups"}
+			return usage.Invalid("--repair", "is for a folder or bucket of backups")
 		}
 		removed, err := archive.Repair(ctx, from)
 		for _, name := range removed {
@@ -350,8 +351,8 @@ func (*pruneBackups) Help() string {
 // Run removes the backups that fall outside the retention limits.
 func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	if c.Keep < 0 || c.Keep == 0 && c.Cluster == "" || c.KeepDays < 0 {
-		return &usageError{"--keep, --keep-days",
-			"--keep must be at least 1, or 0 with --cluster, and --keep-days must not be negative"}
+		return usage.Invalid("--keep, --keep-days",
+			"--keep must be at least 1, or 0 with --cluster, and --keep-days must not be negative")
 	}
 	keep := archive.Retention{Newest: c.Keep, Cluster: c.Cluster}
 	if c.KeepDays > 0 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node/offline"
@@ -99,12 +100,12 @@ func (c *listChanges) selection() (s offline.Selection, err error) {
 	if c.Filter != "" {
 		var compact bytes.Buffer
 		if json.Compact(&compact, []byte(c.Filter)) != nil || compact.Bytes()[0] != '{' {
-			return s, &usageError{"--filter", "is not a JSON object"}
+			return s, usage.Invalid("--filter", "is not a JSON object")
 		}
 		params.Content = compact.Bytes()
 	}
 	if s.Filter, err = event.ParseFilter(params); err != nil {
-		return s, &usageError{reason: err.Error()}
+		return s, &usage.Error{Reason: err.Error()}
 	}
 	return s, nil
 }

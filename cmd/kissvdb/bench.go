@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/bench"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // benchCommand measures a running cluster.
@@ -48,13 +49,13 @@ func (*benchCommand) Help() string {
 func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 	switch {
 	case c.Duration <= 0:
-		return &usageError{"--duration", "must be above zero"}
+		return usage.Invalid("--duration", "must be above zero")
 	case !(c.Selectivity > 0 && c.Selectivity <= 1):
-		return &usageError{"--selectivity", "must be above 0 and at most 1"}
+		return usage.Invalid("--selectivity", "must be above 0 and at most 1")
 	}
 	endpoints, err := parseEndpoints(c.Endpoints, nil)
 	if err != nil {
-		// This is not a usageError, so that the exit code stays 1 for compatibility with version 0.1.
+		// This is not a usage error, so that the exit code stays 1 for compatibility with version 0.1.
 		return fmt.Errorf("--endpoints: %w", err)
 	}
 	if len(endpoints) == 1 {

@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // certsCommand creates a certificate authority, and a certificate for each node.
@@ -70,7 +71,7 @@ func parseHolder(text string, tag *kong.Tag) (Holder, error) {
 // Run creates or renews the certificates, and prints the status of each.
 func (c *certsCommand) Run(_ context.Context, p *Program) error {
 	if c.Dir == "" {
-		return &usageError{"--dir", "is empty"}
+		return usage.Invalid("--dir", "is empty")
 	}
 	if len(c.Nodes) == 0 {
 		c.Nodes = []Holder{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}

@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // defaultClusterAddr is the default of ClusterAddr, unless Peers is set.
@@ -38,10 +39,10 @@ func (e *Endpoint) AfterApply() error {
 	case e.UnsafeBind:
 		e.Bind = "0.0.0.0"
 	case e.Bind == "":
-		return &usageError{"--bind", "is empty"}
+		return usage.Invalid("--bind", "is empty")
 	}
 	if (e.TLSCert == "") != (e.TLSKey == "") {
-		return &usageError{"TLS_CERT, TLS_KEY", "must be set together"}
+		return usage.Invalid("TLS_CERT, TLS_KEY", "must be set together")
 	}
 	return nil
 }
@@ -58,10 +59,10 @@ func (c *Cluster) AfterApply(ctx *kong.Context) error {
 func (s *Settings) checkKeys() error {
 	switch {
 	case s.TokenKey != "" && len(s.TokenKey) < access.MinKey:
-		return &usageError{"TOKEN_KEY (--token-key)", shortKey(s.TokenKey)}
+		return usage.Invalid("TOKEN_KEY (--token-key)", shortKey(s.TokenKey))
 	case s.APIKeyPrevious != "" && !s.keyed():
-		return &usageError{"RUSTKISS_API_KEY_PREVIOUS (--api-key-previous)",
-			"needs RUSTKISS_API_KEY (--api-key): without one, the API is open"}
+		return usage.Invalid("RUSTKISS_API_KEY_PREVIOUS (--api-key-previous)",
+			"needs RUSTKISS_API_KEY (--api-key): without one, the API is open")
 	}
 	return nil
 }
@@ -69,13 +70,12 @@ func (s *Settings) checkKeys() error {
 func (s *Settings) checkData() error {
 	switch {
 	case s.NodeID == "":
-		return &usageError{"--node-id", "is empty"}
+		return usage.Invalid("--node-id", "is empty")
 	case s.BackupTo != "" && s.DataDir == "":
-		return &usageError{"BACKUP_TO (--backup-to)",
-			"needs DATA_DIR; to back up data that is only in memory, use kissvdb backup"}
+		return usage.Invalid("BACKUP_TO (--backup-to)",
+			"needs DATA_DIR; to back up data that is only in memory, use kissvdb backup")
 	case s.clustered() && s.DataDir == "":
-		return &usageError{"DATA_DIR (--data-dir)",
-			"must be set for a cluster; only a single node can run in memory"}
+		return usage.Invalid("DATA_DIR (--data-dir)", "must be set for a cluster; only a single node can run in memory")
 	}
 	if s.BackupTo != "" {
 		if err := s.target(s.BackupTo).Check(); err != nil {
@@ -89,27 +89,27 @@ func (s *Settings) checkData() error {
 func (s *Settings) checkPeers() error {
 	switch {
 	case len(s.Peers) == 0 && s.Elastic:
-		return &usageError{"CLUSTER_ELASTIC (--elastic)",
-			"needs CLUSTER_PEERS (--peers): the nodes that are always members"}
+		return usage.Invalid("CLUSTER_ELASTIC (--elastic)",
+			"needs CLUSTER_PEERS (--peers): the nodes that are always members")
 	case len(s.Peers) == 0, s.transient() && len(s.Join) == 0:
 		return nil
 	case len(s.Join) > 0:
-		return &usageError{clusterJoin,
-			"can not be used with CLUSTER_PEERS (--peers): a node founds a cluster or joins one"}
+		return usage.Invalid(clusterJoin,
+			"can not be used with CLUSTER_PEERS (--peers): a node founds a cluster or joins one")
 	}
 	for _, peer := range s.Peers {
 		if peer.ID != s.NodeID {
 			continue
 		}
 		if s.ClusterAddr != defaultClusterAddr && s.ClusterAddr != peer.Address {
-			return &usageError{clusterAddr,
-				fmt.Sprintf("is %s, but CLUSTER_PEERS says %s for %s; use --cluster-bind to listen elsewhere",
-					s.ClusterAddr, peer.Address, peer.ID)}
+			return usage.Invalidf(clusterAddr,
+				"is %s, but CLUSTER_PEERS says %s for %s; use --cluster-bind to listen elsewhere",
+				s.ClusterAddr, peer.Address, peer.ID)
 		}
 		s.ClusterAddr = peer.Address
 		return nil
 	}
-	return &usageError{clusterPeers, fmt.Sprintf("does not name this node, %s (NODE_ID)", s.NodeID)}
+	return usage.Invalidf(clusterPeers, "does not name this node, %s (NODE_ID)", s.NodeID)
 }
 
 // transient reports whether this node is a member of the cluster only while it runs. That is the case in an
@@ -122,20 +122,20 @@ func (s *Settings) clustered() bool { return len(s.Peers) > 0 || len(s.Join) > 0
 
 func (s *Settings) checkJoin() error {
 	if len(s.Join) == 0 && s.NonVoter && !s.transient() {
-		return &usageError{"CLUSTER_NON_VOTER (--non-voter)",
-			"needs CLUSTER_JOIN (--join), or CLUSTER_ELASTIC on a node that CLUSTER_PEERS does not list"}
+		return usage.Invalid("CLUSTER_NON_VOTER (--non-voter)",
+			"needs CLUSTER_JOIN (--join), or CLUSTER_ELASTIC on a node that CLUSTER_PEERS does not list")
 	}
 	return nil
 }
 
 func (s *Settings) checkPeerAddress() error {
 	if s.ClusterAddr == "" {
-		return &usageError{"--cluster-addr", "is empty"}
+		return usage.Invalid("--cluster-addr", "is empty")
 	}
 	host, port := s.ClusterAddr.split()
 	if address, err := netip.ParseAddr(host); err == nil && address.IsUnspecified() {
-		return &usageError{clusterAddr,
-			fmt.Sprintf("is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)}
+		return usage.Invalidf(clusterAddr,
+			"is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)
 	}
 	if s.DataDir == "" {
 		// Skip the check for a collision with the API port. An in-memory node accepts no peers, and by
@@ -147,7 +147,7 @@ func (s *Settings) checkPeerAddress() error {
 	}
 	sameHost := host == string(s.Bind) || isUnspecified(host) || isUnspecified(string(s.Bind))
 	if port == strconv.FormatInt(s.Port, 10) && sameHost {
-		return &usageError{clusterAddr, fmt.Sprintf("has the port of the API, %s", port)}
+		return usage.Invalidf(clusterAddr, "has the port of the API, %s", port)
 	}
 	return nil
 }
@@ -166,20 +166,20 @@ func (s *Settings) checkPeerSafety() error {
 	}
 	switch {
 	case given == 3 && s.InsecurePeers:
-		return &usageError{"CLUSTER_INSECURE_PEERS (--insecure-peers)",
-			"can not be used with " + peerTLS + ": choose either secured or insecure peers"}
+		return usage.Invalid("CLUSTER_INSECURE_PEERS (--insecure-peers)",
+			"can not be used with "+peerTLS+": choose either secured or insecure peers")
 	case given == 3, given == 0 && s.InsecurePeers:
 		return nil
 	case given > 0:
-		return &usageError{peerTLS, "must be set together; \"kissvdb certs\" makes them"}
+		return usage.Invalid(peerTLS, "must be set together; \"kissvdb certs\" makes them")
 	}
 	for _, given := range s.peerAddresses() {
 		if host, _ := given.address.split(); !isLoopback(host) {
-			return &usageError{given.setting,
-				fmt.Sprintf("%s is not a loopback address and peers are not secured; "+
+			return usage.Invalidf(given.setting,
+				"%s is not a loopback address and peers are not secured; "+
 					"make certificates with \"kissvdb certs\" and set %s, "+
 					"or give --insecure-peers on a network you trust",
-					given.address, peerTLS)}
+				given.address, peerTLS)
 		}
 	}
 	return nil
@@ -238,9 +238,9 @@ func (s *Settings) checkReachable(ctx context.Context) error {
 		if err != nil {
 			name = "db1.example"
 		}
-		return &usageError{setting, fmt.Sprintf("is %s, where %s can not reach this node; "+
+		return usage.Invalidf(setting, "is %s, where %s can not reach this node; "+
 			"set the address or name that the other nodes know this machine by, such as %s",
-			s.ClusterAddr, other.address, net.JoinHostPort(name, port))}
+			s.ClusterAddr, other.address, net.JoinHostPort(name, port))
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // callTimeout is how long a command waits for a node.
@@ -115,7 +116,7 @@ func (t *Target) dialTLS() (dialer, error) {
 		}
 		block, _ := pem.Decode(text)
 		if block == nil {
-			return nil, &usageError{"TLS_CERT (--tls-cert)", "holds no certificate"}
+			return nil, usage.Invalid("TLS_CERT (--tls-cert)", "holds no certificate")
 		}
 		own = block.Bytes
 	}
@@ -126,7 +127,7 @@ func (t *Target) dialTLS() (dialer, error) {
 			return nil, unusableFile("TLS_CA (--tls-ca)", err)
 		}
 		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(text) {
-			return nil, &usageError{"TLS_CA (--tls-ca)", "holds no certificate"}
+			return nil, usage.Invalid("TLS_CA (--tls-ca)", "holds no certificate")
 		}
 	}
 	verify := func(state tls.ConnectionState, host string) error {

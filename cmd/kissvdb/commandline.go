@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 const description = "A replicated store of keys, documents, vectors and SQL tables, " +
@@ -113,7 +114,7 @@ type runner interface {
 }
 
 // parse parses the command line and the environment. It returns the selected command, or nil if it has
-// printed the help instead. Invalid input results in a one-line usageError.
+// printed the help instead. Invalid input results in a one-line usage error.
 func parse(args []string, env environment, stdout io.Writer) (verb runner, err error) {
 	if len(args) == 1 && args[0] == "--version" {
 		// Accept the flag that users know from other programs.
@@ -179,7 +180,7 @@ func newParser(grammar any, env environment, stdout io.Writer, exit func(int)) (
 // combined with BIND_ADDR, which it overrides.
 func checkBindFlags(ctx *kong.Context) error {
 	if countFlags(ctx, "bind", "unsafe-bind") > 1 {
-		return &usageError{"--bind, --unsafe-bind", "give one of them, once"}
+		return usage.Invalid("--bind, --unsafe-bind", "give one of them, once")
 	}
 	return nil
 }
@@ -194,11 +195,10 @@ func countFlags(ctx *kong.Context, names ...string) (given int) {
 	return given
 }
 
-// toUsageError converts an error of the parser to a usageError of one line.
+// toUsageError converts an error of the parser to a usage error of one line.
 func toUsageError(err error) error {
-	var usage *usageError
-	if errors.As(err, &usage) {
-		return usage
+	if invalid, ok := errors.AsType[*usage.Error](err); ok {
+		return invalid
 	}
 	reason := strings.Join(strings.Fields(err.Error()), " ")
 	if number, found := strings.CutPrefix(reason, "unknown flag -"); found && number[0] >= '0' && number[0] <= '9' {
@@ -214,5 +214,5 @@ func toUsageError(err error) error {
 		}
 		reason += "; see " + command + " --help"
 	}
-	return &usageError{reason: reason}
+	return &usage.Error{Reason: reason}
 }

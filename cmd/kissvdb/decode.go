@@ -16,28 +16,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/internal/permission"
 )
 
-// usageError is an invalid command line or environment. Its text is one line with the
-// name of the flag or variable.
-type usageError struct {
-	// setting is the name of the flag or variable. It is empty if reason is already a complete message.
-	setting string
-	reason  string
-}
-
-// Error implements error.
-func (e *usageError) Error() string {
-	if e.setting == "" {
-		return e.reason
-	}
-	return e.setting + ": " + e.reason
-}
-
 // unusableFile returns the usage error for a setting whose file has failed with err.
 func unusableFile(setting string, err error) error {
-	return &usageError{setting, permission.Explain(err).Error()}
+	return usage.Invalid(setting, permission.Explain(err).Error())
 }
 
 // fromEnvironment pairs the unparsed value of an environment variable with its name, so that a parse error
@@ -144,7 +129,7 @@ func (d decoder[T]) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	if !d.IsBool() || ctx.Scan.Peek().Type == kong.FlagValueToken {
 		token := ctx.Scan.Pop()
 		if token.IsEOL() || token.Type != kong.FlagValueToken && strings.HasPrefix(token.String(), "--") {
-			return &usageError{setting: setting, reason: "needs a value"}
+			return usage.Invalid(setting, "needs a value")
 		}
 		switch value := token.Value.(type) {
 		case fromEnvironment:
@@ -159,7 +144,7 @@ func (d decoder[T]) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 		if isQuoted(text) && !strings.Contains(reason, "quotes") {
 			reason += "; the quotes are part of the value: leave them out"
 		}
-		return &usageError{setting: setting, reason: reason}
+		return usage.Invalid(setting, reason)
 	}
 	target.Set(reflect.ValueOf(value))
 	return nil

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 const (
@@ -82,7 +83,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 		c.DataDir = Path(dir)
 	}
 	if c.DataDir == "" {
-		return &usageError{"--data-dir", "is empty"}
+		return usage.Invalid("--data-dir", "is empty")
 	}
 	// Use an absolute path, because the user might run a node's restart command from another directory.
 	dir, err := filepath.Abs(string(c.DataDir))

@@ -6,7 +6,7 @@ import (
 	"net/url"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Exit codes.
@@ -23,9 +23,7 @@ const (
 // command line could not be parsed. For compatibility, the commands that existed in version 0.1 fail only
 // with exitError or exitUsage.
 func exitCode(verb runner, err error) int {
-	var usage *usageError
-	var argument *commands.ArgumentError
-	if errors.As(err, &usage) || errors.As(err, &argument) {
+	if _, ok := errors.AsType[*usage.Error](err); ok {
 		return exitUsage
 	}
 	switch verb.(type) {

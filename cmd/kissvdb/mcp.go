@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/mcp"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // mcpCommand serves the Model Context Protocol on the standard streams.
@@ -60,7 +61,7 @@ func (c *mcpCommand) credential() (string, error) {
 	}
 	token := strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
 	if token == "" || strings.ContainsFunc(token, isControl) {
-		return "", &usageError{"--token-file", "must hold one token, as kissvdb token prints it"}
+		return "", usage.Invalid("--token-file", "must hold one token, as kissvdb token prints it")
 	}
 	return token, nil
 }

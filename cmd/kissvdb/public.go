@@ -1,12 +1,12 @@
 package main
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 const defaultPublicRate = `{"requests":20,"bytes":1000000,"streams":20}`
@@ -20,7 +20,7 @@ func (s *Settings) checkPublic() error {
 	case "":
 		return nil
 	case s.OIDCSQLSet:
-		return &usageError{publicSQLSet, "must differ from " + oidcSQLSet + ", or the queries of signed-in users would be public"}
+		return usage.Invalid(publicSQLSet, "must differ from "+oidcSQLSet+", or the queries of signed-in users would be public")
 	}
 	if err := s.checkSet(publicSQLSet, s.PublicSQLSet); err != nil {
 		return err
@@ -40,8 +40,8 @@ func (p *Public) trustedProxies() (networks []netip.Prefix, err error) {
 			network, err = address.Unmap().Prefix(address.Unmap().BitLen())
 		}
 		if err != nil || network.Addr().Is4In6() {
-			return nil, &usageError{"TRUSTED_PROXIES (--trusted-proxies)",
-				fmt.Sprintf("%q is not an address or a network such as 10.0.0.0/8", text)}
+			return nil, usage.Invalidf("TRUSTED_PROXIES (--trusted-proxies)",
+				"%q is not an address or a network such as 10.0.0.0/8", text)
 		}
 		networks = append(networks, network)
 	}

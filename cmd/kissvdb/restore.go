@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
@@ -60,16 +61,16 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	case c.Into != nil:
 		return c.copyParts(ctx, p, to)
 	case c.Only != nil || c.As != nil || c.Overwrite || c.KeepOrphans || c.DryRun:
-		return &usageError{"--into",
-			"is required with --only, --as, --overwrite, --keep-orphans and --dry-run: " +
-				"the URL of the cluster to copy to"}
+		return usage.Invalid("--into",
+			"is required with --only, --as, --overwrite, --keep-orphans and --dry-run: "+
+				"the URL of the cluster to copy to")
 	case c.DataDir == "":
-		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
+		return usage.Invalid("--data-dir (DATA_DIR)", "is required: the empty folder to restore to")
 	}
 	skipped := map[string]bool{"skipped": true}
 	switch node := newEnvironment(p.Environ)["NODE_ID"]; {
 	case c.IfNode != "" && node == "":
-		return &usageError{"--if-node", "needs NODE_ID"}
+		return usage.Invalid("--if-node", "needs NODE_ID")
 	case c.IfNode != "" && node != string(c.IfNode):
 		return p.printer(c.Output).Note(skipped, "this node is not %s: nothing is restored", c.IfNode)
 	}
@@ -122,12 +123,11 @@ func parseMoment(flag, text string) (to offline.RestorePoint, err error) {
 	}
 	to.Offset = 0
 	if to.Time, err = time.Parse(time.RFC3339Nano, text); err != nil || to.Time.Unix() < 0 {
-		return to, &usageError{flag,
-			fmt.Sprintf("must be an offset or a time such as 2026-12-18T10:00:00Z, not %q", text)}
+		return to, usage.Invalidf(flag, "must be an offset or a time such as 2026-12-18T10:00:00Z, not %q", text)
 	}
 	if now := time.Now(); to.Time.After(now) {
-		return to, &usageError{flag, fmt.Sprintf(
-			"%s is in the future: it is %s now. Check the time zone, or leave out %s", text, formatSecond(now), flag)}
+		return to, usage.Invalidf(flag,
+			"%s is in the future: it is %s now. Check the time zone, or leave out %s", text, formatSecond(now), flag)
 	}
 	return to, nil
 }
@@ -150,5 +150,5 @@ func (p *Program) askForCluster(err error) error {
 	}
 	// An error in writing to Stderr cannot be reported anywhere.
 	_ = table.Flush()
-	return &usageError{"--cluster", "is required: " + ambiguous.Error()}
+	return usage.Invalid("--cluster", "is required: "+ambiguous.Error())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
@@ -59,7 +60,7 @@ type restoredPart struct {
 func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.RestorePoint) error {
 	restore, err := c.newRestore(p)
 	if err != nil {
-		return optionError(err)
+		return err
 	}
 	if restore.Client, err = c.connect(ctx); err != nil {
 		return err
@@ -108,7 +109,7 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: the same command continues the restore")
 	case endedEarly(err):
-		return optionError(err)
+		return err
 	case c.DryRun:
 		err = errors.Join(err, out.Note(all, "Nothing was written. The backup was read up to %s.%s", moment, differences))
 	default:
@@ -124,9 +125,9 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
 	switch {
 	case len(c.Only) == 0:
-		return nil, &usageError{"--only", "is required with --into: what to copy, such as doc/books,sql/orders"}
+		return nil, usage.Invalid("--only", "is required with --into: what to copy, such as doc/books,sql/orders")
 	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && newEnvironment(p.Environ)["DATA_DIR"] == "":
-		return nil, &usageError{"--into", "excludes --data-dir, --if-empty, --if-exists and --if-node"}
+		return nil, usage.Invalid("--into", "excludes --data-dir, --if-empty, --if-exists and --if-node")
 	}
 	restore := &transfer.Restore{
 		Overwrite: c.Overwrite, KeepOrphans: c.KeepOrphans, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr),

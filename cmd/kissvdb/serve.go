@@ -18,6 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/keypair"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/otlp"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/systemd"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node"
@@ -306,7 +307,7 @@ func (c *serveCommand) listen(ctx context.Context) (net.Listener, error) {
 	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupHost(resolving, string(c.Bind)); err != nil {
-		return nil, &usageError{"BIND_ADDR (--bind)", err.Error()}
+		return nil, usage.Invalid("BIND_ADDR (--bind)", err.Error())
 	}
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", net.JoinHostPort(string(c.Bind), strconv.FormatInt(c.Port, 10)))

@@ -3,12 +3,12 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/openid"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 const defaultOIDCRate = `{"requests":50,"bytes":1000000,"streams":20}`
@@ -25,9 +25,9 @@ func (s *Settings) checkSignIn() error {
 	case s.OIDCSQLSet == "":
 		return nil
 	case s.OIDCIssuer == "":
-		return &usageError{oidcSQLSet, "needs " + oidcIssuer}
+		return usage.Invalid(oidcSQLSet, "needs "+oidcIssuer)
 	case s.OIDCAudience == "":
-		return &usageError{oidcSQLSet, "needs OIDC_AUDIENCE (--oidc-audience)"}
+		return usage.Invalid(oidcSQLSet, "needs OIDC_AUDIENCE (--oidc-audience)")
 	}
 	if err := s.checkSet(oidcSQLSet, s.OIDCSQLSet); err != nil {
 		return err
@@ -42,12 +42,12 @@ func (s *Settings) checkSignIn() error {
 func (s *Settings) checkSet(setting, name string) error {
 	switch {
 	case s.APIKey == "":
-		return &usageError{setting, "needs an API key: set RUSTKISS_API_KEY (--api-key)"}
+		return usage.Invalid(setting, "needs an API key: set RUSTKISS_API_KEY (--api-key)")
 	case !s.SQLiteEnabled:
-		return &usageError{setting, "needs SQLITE_ENABLED (--sqlite-enabled)"}
+		return usage.Invalid(setting, "needs SQLITE_ENABLED (--sqlite-enabled)")
 	}
 	if err := access.CheckSetName(name); err != nil {
-		return &usageError{setting, err.Error()}
+		return usage.Invalid(setting, err.Error())
 	}
 	return nil
 }
@@ -55,14 +55,14 @@ func (s *Settings) checkSet(setting, name string) error {
 // checkKeySource checks the address at which the node begins to fetch the provider's keys.
 func (s *SignIn) checkKeySource() error {
 	if issuer, _, found := strings.Cut(s.OIDCIssuer, "/.well-known/"); found {
-		return &usageError{oidcIssuer, fmt.Sprintf("is the address of a document; the issuer is probably %q", issuer)}
+		return usage.Invalidf(oidcIssuer, "is the address of a document; the issuer is probably %q", issuer)
 	}
 	setting, address := oidcIssuer, s.OIDCIssuer
 	if s.OIDCKeysURL != "" {
 		setting, address = "OIDC_JWKS_URL (--oidc-jwks-url)", s.OIDCKeysURL
 	}
 	if err := openid.CheckURL(address); err != nil {
-		return &usageError{setting, err.Error()}
+		return usage.Invalid(setting, err.Error())
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (s *SignIn) checkKeySource() error {
 // parseRate parses the value of a setting that has the form of the claim rate. An empty text stands for the default.
 func parseRate(setting, text, byDefault string) (rate access.Rate, err error) {
 	if json.Unmarshal([]byte(cmp.Or(text, byDefault)), &rate) != nil || rate == (access.Rate{}) {
-		return rate, &usageError{setting, "must be a JSON object with at least one positive limit, such as " + byDefault}
+		return rate, usage.Invalid(setting, "must be a JSON object with at least one positive limit, such as "+byDefault)
 	}
 	return rate, nil
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
@@ -69,8 +70,8 @@ func (s *Scratch) createTemp(env environment, source BackupTarget) (string, erro
 			return filepath.Abs(temp)
 		}
 	}
-	return "", &usageError{"--temp",
-		"is required: " + os.TempDir() + " is not a folder that can hold a temporary copy of the data"}
+	return "", usage.Invalid("--temp",
+		"is required: "+os.TempDir()+" is not a folder that can hold a temporary copy of the data")
 }
 
 // isWithin reports whether path is the directory dir, or below it.

@@ -12,6 +12,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // maxProxiedToken is the length of the longest token whose header line fits into nginx's default buffer.
@@ -71,13 +72,13 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	}
 	switch {
 	case len(c.Read)+len(c.Write)+len(c.Rule)+len(c.Statement) == 0 && c.SQLSet == "":
-		return &usageError{"--read, --write, --rule", "name at least one resource, or give --sql-set or a --statement"}
+		return usage.Invalid("--read, --write, --rule", "name at least one resource, or give --sql-set or a --statement")
 	case c.Expires < time.Second:
-		return &usageError{"--expires", "must be at least a second"}
+		return usage.Invalid("--expires", "must be at least a second")
 	case key == "":
-		return &usageError{setting, "is not set: use the same key as the nodes"}
+		return usage.Invalid(setting, "is not set: use the same key as the nodes")
 	case len(key) < access.MinKey:
-		return &usageError{setting, shortKey(key)}
+		return usage.Invalid(setting, shortKey(key))
 	}
 	sql, err := c.sqlClaim()
 	if err != nil {
@@ -112,21 +113,21 @@ func (c *tokenCommand) sqlClaim() (claim access.SQLClaim, err error) {
 	case !hasSet && !hasStatements && c.SQLParams == "":
 		return claim, nil
 	case !hasSet && !hasStatements:
-		return claim, &usageError{"--sql-params", "needs --statement or --sql-set"}
+		return claim, usage.Invalid("--sql-params", "needs --statement or --sql-set")
 	case hasSet && hasStatements:
-		return claim, &usageError{"--sql-set", "cannot be combined with --statement"}
+		return claim, usage.Invalid("--sql-set", "cannot be combined with --statement")
 	case c.Subject == "":
-		return claim, &usageError{"--subject", "is not set: a token with statements must name its bearer"}
+		return claim, usage.Invalid("--subject", "is not set: a token with statements must name its bearer")
 	}
 	claim = access.SQLClaim{Set: c.SQLSet, Params: []byte(c.SQLParams)}
 	if err := claim.Check(); err != nil {
-		return claim, &usageError{"--sql-params", err.Error()}
+		return claim, usage.Invalid("--sql-params", err.Error())
 	}
 	if c.SQLSet == "" {
 		return c.withStatements(claim)
 	}
 	if err := access.CheckSetName(c.SQLSet); err != nil {
-		return claim, &usageError{"--sql-set", err.Error()}
+		return claim, usage.Invalid("--sql-set", err.Error())
 	}
 	return claim, nil
 }
@@ -137,15 +138,15 @@ func (c *tokenCommand) withStatements(claim access.SQLClaim) (access.SQLClaim, e
 	for _, text := range c.Statement {
 		name, sql, ok := strings.Cut(text, "=")
 		if !ok || !utf8.ValidString(sql) {
-			return claim, &usageError{"--statement", fmt.Sprintf("%q must be NAME=SQL in UTF-8", text)}
+			return claim, usage.Invalidf("--statement", "%q must be NAME=SQL in UTF-8", text)
 		}
 		if _, taken := claim.Statements[name]; taken {
-			return claim, &usageError{"--statement", fmt.Sprintf("the name %q is given twice", name)}
+			return claim, usage.Invalidf("--statement", "the name %q is given twice", name)
 		}
 		claim.Statements[name] = sql
 	}
 	if err := claim.Check(); err != nil {
-		return claim, &usageError{"--statement", err.Error()}
+		return claim, usage.Invalid("--statement", err.Error())
 	}
 	return claim, nil
 }

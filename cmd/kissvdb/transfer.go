@@ -11,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // transferRetryTimeout is how long an import or export retries when the cluster is not
@@ -49,7 +50,7 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 		Dialect: c.Dialect, Plain: c.Plain, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if endedEarly(err) || c.Output == "-" {
-		return optionError(err)
+		return err
 	}
 	_, printErr := fmt.Fprintf(p.Stdout, "%s: %s\n", c.Output, results.Count(rows, unit(c.From)))
 	return errors.Join(err, printErr)
@@ -120,13 +121,13 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	case c.File != "-" && err != nil:
 		return err
 	}
-	return &usageError{"--source, --prune", fmt.Sprintf("are for a folder, which %s is not", c.File)}
+	return usage.Invalidf("--source, --prune", "are for a folder, which %s is not", c.File)
 }
 
 // importFolder fails if any file was not stored.
 func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
 	if c.FileFlags != (FileFlags{}) && strings.HasPrefix(c.Into, "doc/") {
-		return &usageError{string(c.File), "is a folder, which takes --source, --prune and --encoding, but no flags for files"}
+		return usage.Invalid(string(c.File), "is a folder, which takes --source, --prune and --encoding, but no flags for files")
 	}
 	node, err := c.newClient(transferRetryTimeout)
 	if err != nil {
@@ -138,7 +139,7 @@ func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
 		Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if done == (transfer.FolderResult{}) {
-		return optionError(err)
+		return err
 	}
 	_, printErr := fmt.Fprintf(p.Stdout, "%s: %s written%s%s\n", c.Into, results.Count(done.Written, "file"),
 		andCount(done.Unchanged, "unchanged"), andCount(done.Deleted, "deleted"))
@@ -166,7 +167,11 @@ func (c *importCommand) importFile(ctx context.Context, p *Program) error {
 		Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if endedEarly(err) && done.Written == 0 {
-		return optionError(err)
+		return err
+	}
+	if _, ok := errors.AsType[*usage.Error](err); ok {
+		// The import that is resumed has written rows, whereas the exit code of a usage error says that nothing was done.
+		err = errors.New(err.Error())
 	}
 	what := unit(c.Into)
 	if c.SkipExisting {
@@ -199,13 +204,4 @@ func terminal(w io.Writer) io.Writer {
 		return w
 	}
 	return nil
-}
-
-// optionError converts an error about an option to a usageError.
-func optionError(err error) error {
-	var option *transfer.OptionError
-	if errors.As(err, &option) {
-		return &usageError{option.Option, option.Reason}
-	}
-	return err
 }

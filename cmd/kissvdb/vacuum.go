@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
@@ -34,7 +35,7 @@ func (*vacuumCommand) Help() string {
 func (c *vacuumCommand) AfterApply(ctx *kong.Context) error {
 	if countFlags(ctx, "data-dir") > 0 {
 		if countFlags(ctx, "endpoints") > 0 {
-			return &usageError{"--endpoints, --data-dir", "give one of them"}
+			return usage.Invalid("--endpoints, --data-dir", "give one of them")
 		}
 		c.Endpoints = nil
 	}

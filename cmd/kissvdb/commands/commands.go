@@ -28,6 +28,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
@@ -51,12 +52,6 @@ type Session struct {
 	conn     connection
 	rebuilds sqltext.Rebuilds
 }
-
-// An ArgumentError reports an invalid argument or flag.
-type ArgumentError struct{ Argument, Reason string }
-
-// Error implements error.
-func (e *ArgumentError) Error() string { return e.Argument + ": " + e.Reason }
 
 // Reading holds the flags of commands that read.
 type Reading struct {
@@ -89,7 +84,7 @@ type Creation struct {
 func (c *Creation) options() (options []client.PutOption, err error) {
 	switch {
 	case c.KeepTTL && c.TTL != nil:
-		return nil, &ArgumentError{"--ttl, --keep-ttl", "give one of them"}
+		return nil, usage.Invalid("--ttl, --keep-ttl", "give one of them")
 	case c.KeepTTL:
 		options = append(options, client.KeepTTL())
 	case c.TTL != nil:
@@ -97,7 +92,7 @@ func (c *Creation) options() (options []client.PutOption, err error) {
 	}
 	switch {
 	case c.IfAbsent && c.IfRevision != nil:
-		return nil, &ArgumentError{"--if-absent, --if-revision", "give one of them"}
+		return nil, usage.Invalid("--if-absent, --if-revision", "give one of them")
 	case c.IfAbsent:
 		options = append(options, client.IfAbsent())
 	case c.IfRevision != nil:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/deploy"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Deploy makes the SQL database match a directory.
@@ -40,7 +41,7 @@ func (c *Deploy) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	if c.Dir == "" && folder == "" {
-		return &ArgumentError{`expected "<dir>"`, "name a directory, or another tool's folder with --migrations"}
+		return usage.Invalid(`expected "<dir>"`, "name a directory, or another tool's folder with --migrations")
 	}
 	if err := checkTimeout(c.Timeout); err != nil {
 		return err
@@ -73,7 +74,7 @@ func optionalName(option string, value *string) (string, error) {
 	case value == nil:
 		return "", nil
 	case *value == "":
-		return "", &ArgumentError{option, "must not be empty"}
+		return "", usage.Invalid(option, "must not be empty")
 	}
 	return *value, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Document holds the arguments that identify a document.
@@ -128,7 +129,7 @@ func (c *DeleteDocuments) Run(ctx context.Context, s *Session) error {
 		return s.printDeleted(deleted, err, c.Collection+"/"+c.ID)
 	}
 	if c.IfRevision != nil {
-		return &ArgumentError{"--if-revision", "is for a single document"}
+		return usage.Invalid("--if-revision", "is for a single document")
 	}
 	filter, err := s.filter("--filter", c.Filter)
 	if err != nil {
@@ -156,7 +157,7 @@ func chooseOne(id, filter string, all bool) error {
 		}
 	}
 	if given != 1 {
-		return &ArgumentError{"<id>, --filter, --all", "give one of them"}
+		return usage.Invalid("<id>, --filter, --all", "give one of them")
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // InsertDocument writes a document under a new id.
@@ -65,7 +66,7 @@ func (*UpdateDocuments) Help() string {
 // Run updates the documents.
 func (c *UpdateDocuments) Run(ctx context.Context, s *Session) (err error) {
 	if c.Set == "" && c.Add == "" && c.Unset == nil {
-		return &ArgumentError{"--set, --unset, --add", "give at least one of them"}
+		return usage.Invalid("--set, --unset, --add", "give at least one of them")
 	}
 	u := client.Update{Unset: c.Unset, Sort: c.Sort, Limit: int(c.Limit), Upsert: c.Upsert}
 	if c.ExpectDocuments != nil {

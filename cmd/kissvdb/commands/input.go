@@ -13,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // read returns the text of an argument, or of standard input if the argument is "-".
@@ -26,7 +27,7 @@ func (s *Session) read(name, argument string) ([]byte, error) {
 	}
 	// Refuse invalid UTF-8, because encoding the text as JSON would silently replace the invalid bytes.
 	if !utf8.Valid(text) {
-		return nil, &ArgumentError{name, "is not UTF-8: encode other data as base64, for example"}
+		return nil, usage.Invalid(name, "is not UTF-8: encode other data as base64, for example")
 	}
 	return text, nil
 }
@@ -42,7 +43,7 @@ func (s *Session) json(name, argument string) (json.RawMessage, error) {
 	}
 	text = trimBOM(text)
 	if reason := jsonProblem(text); reason != "" {
-		return nil, &ArgumentError{name, reason}
+		return nil, usage.Invalid(name, reason)
 	}
 	return text, nil
 }
@@ -63,7 +64,7 @@ func (s *Session) value(name, argument string, isText bool) (any, error) {
 		return json.RawMessage(text), nil
 	}
 	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && strings.IndexByte(`{["`, trimmed[0]) >= 0 {
-		return nil, &ArgumentError{name, reason + "; --text writes it as a text"}
+		return nil, usage.Invalid(name, reason+"; --text writes it as a text")
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r"), nil
 }
@@ -92,15 +93,15 @@ func (s *Session) decode(name, argument, shape string, into any) error {
 	switch _, err := jsontext.NewDecoder(bytes.NewReader(text)).ReadValue(); {
 	case errors.Is(err, jsontext.ErrDuplicateName):
 		// encoding/json would keep only the last duplicate, and so silently drop a condition of a filter.
-		return &ArgumentError{name, "has a name twice in one object"}
+		return usage.Invalid(name, "has a name twice in one object")
 	case err != nil:
 		// The syntax is right, so a string is wrong. encoding/json would silently replace some of its characters.
-		return &ArgumentError{name, "has a string with invalid UTF-8, or with half of a surrogate pair"}
+		return usage.Invalid(name, "has a string with invalid UTF-8, or with half of a surrogate pair")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	if err := decoder.Decode(into); err != nil {
-		return &ArgumentError{name, "is not " + shape}
+		return usage.Invalid(name, "is not "+shape)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // A Subprocess is a program that a command runs for the user.
@@ -40,10 +41,10 @@ func (i *Invocation) check() error {
 		i.Command = i.Command[1:]
 	}
 	if len(i.Command) == 0 {
-		return &ArgumentError{"<command>", "is missing"}
+		return usage.Invalid("<command>", "is missing")
 	}
 	if _, err := exec.LookPath(i.Command[0]); err != nil {
-		return &ArgumentError{"<command>", fmt.Sprintf("cannot run %q: %v", i.Command[0], errors.Unwrap(err))}
+		return usage.Invalidf("<command>", "cannot run %q: %v", i.Command[0], errors.Unwrap(err))
 	}
 	return nil
 }
@@ -67,7 +68,7 @@ func (*Lock) Help() string {
 // Run acquires the lock, runs the program and releases the lock.
 func (c *Lock) Run(ctx context.Context, s *Session) error {
 	if c.TTL < time.Second {
-		return &ArgumentError{"--ttl", "must be at least 1s"}
+		return usage.Invalid("--ttl", "must be at least 1s")
 	}
 	if err := c.check(); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // PushJob adds a job to a queue.
@@ -59,7 +60,7 @@ func (*WorkQueue) Help() string {
 // to finish.
 func (c *WorkQueue) Run(ctx context.Context, s *Session) error {
 	if c.Timeout < time.Second {
-		return &ArgumentError{"--timeout", "must be at least 1s"}
+		return usage.Invalid("--timeout", "must be at least 1s")
 	}
 	if err := c.check(); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
@@ -43,7 +44,7 @@ func (r *Ranking) weights() (map[string]float64, error) {
 			weight, _ = strconv.ParseFloat(match[2][1:], 64)
 		}
 		if valid := weight > 0 && !math.IsInf(weight, 0); !valid {
-			return nil, &ArgumentError{"--in", fmt.Sprintf("the weight in %q is not a number above zero", given)}
+			return nil, usage.Invalidf("--in", "the weight in %q is not a number above zero", given)
 		}
 		weights[field] = weight
 	}
@@ -269,19 +270,19 @@ func (c *SearchVectors) checkFlags() error {
 	validWeight := c.TextWeight == nil || *c.TextWeight >= 0 && *c.TextWeight <= 1
 	switch {
 	case (c.Vector == "") == (c.Like == ""):
-		return &ArgumentError{"<vector>, --like", "give one of them"}
+		return usage.Invalid("<vector>, --like", "give one of them")
 	case !validWeight:
-		return &ArgumentError{"--text-weight", "must be from 0 to 1"}
+		return usage.Invalid("--text-weight", "must be from 0 to 1")
 	case c.GroupLimit > 1 && c.GroupBy == "":
-		return &ArgumentError{"--group-limit", "needs --group-by"}
+		return usage.Invalid("--group-limit", "needs --group-by")
 	case c.Text != "":
 		return nil
 	case c.Language != "" || c.In != nil:
-		return &ArgumentError{"--language, --in", "need --text"}
+		return usage.Invalid("--language, --in", "need --text")
 	case c.Prefix || c.Match != "":
-		return &ArgumentError{"--prefix, --match", "need --text"}
+		return usage.Invalid("--prefix, --match", "need --text")
 	case c.Syntax != "" || c.TextWeight != nil:
-		return &ArgumentError{"--syntax, --text-weight", "need --text"}
+		return usage.Invalid("--syntax, --text-weight", "need --text")
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -118,8 +119,7 @@ func (s *Session) runLines(ctx context.Context, script string) error {
 	for len(lines) > 0 {
 		text, err := readStatement("", next, isComplete)
 		if err != nil {
-			return &ArgumentError{"<statement>",
-				"ends inside a text, a comment or a transaction; that part was not run"}
+			return usage.Invalid("<statement>", "ends inside a text, a comment or a transaction; that part was not run")
 		}
 		if err := s.runLine(ctx, text); errors.Is(err, errQuit) {
 			break
@@ -230,13 +230,13 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 	case ".mode":
 		format, err := results.ParseFormat(argument)
 		if err != nil {
-			return &ArgumentError{name, err.Error()}
+			return usage.Invalid(name, err.Error())
 		}
 		s.Out.Format = format
 		return nil
 	case ".read":
 		if argument == "" {
-			return &ArgumentError{name, "needs the name of a file"}
+			return usage.Invalid(name, "needs the name of a file")
 		}
 		script, err := os.ReadFile(filepath.Clean(argument))
 		if err != nil {
@@ -244,7 +244,7 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 		}
 		return s.runConnected(ctx, string(script))
 	}
-	return &ArgumentError{name, "is not known; .help lists the commands"}
+	return usage.Invalid(name, "is not known; .help lists the commands")
 }
 
 // userTablesOnly is a condition that excludes the internal tables of SQLite and KissVDB.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -73,7 +74,7 @@ func (c *SQL) Run(ctx context.Context, s *Session) error {
 // checkTimeout returns an error unless the nodes accept the value of --timeout as a statement timeout.
 func checkTimeout(timeout time.Duration) error {
 	if timeout < time.Millisecond || timeout > client.MaxStatementTimeout {
-		return &ArgumentError{"--timeout", "must be from 1ms to 7d"}
+		return usage.Invalid("--timeout", "must be from 1ms to 7d")
 	}
 	return nil
 }
@@ -82,7 +83,7 @@ func checkTimeout(timeout time.Duration) error {
 // held.
 func (c *SQL) abort(ctx context.Context, s *Session) error {
 	if c.Statement != "" || c.Params != "" || c.Timeout != nil {
-		return &ArgumentError{"--abort", "takes no statement, --params or --timeout"}
+		return usage.Invalid("--abort", "takes no statement, --params or --timeout")
 	}
 	aborted, err := s.AbortSQL(ctx)
 	if errors.Is(err, client.ErrNotFound) {
@@ -113,7 +114,7 @@ func (s *Session) params(argument string) ([]any, error) {
 	case map[string]any:
 		return []any{client.Named(value)}, nil
 	}
-	return nil, &ArgumentError{"--params", `is neither an array such as [1,"a"] nor an object such as {"id":1}`}
+	return nil, usage.Invalid("--params", `is neither an array such as [1,"a"] nor an object such as {"id":1}`)
 }
 
 // runSQL runs a statement or a script, and prints the results.
@@ -124,8 +125,8 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	}
 	switch {
 	case len(statements) == 1 && isControl(statements[0]):
-		return &ArgumentError{"<statement>",
-			"a transaction ends with the command: give all its statements at once, or use the shell"}
+		return usage.Invalid("<statement>",
+			"a transaction ends with the command: give all its statements at once, or use the shell")
 	case slices.ContainsFunc(statements, needsSavepoints):
 		return s.runNested(ctx, statements, params)
 	// Text that cannot be split is sent as a script too, so that the node reports the syntax error.
@@ -224,7 +225,7 @@ func (s *Session) script(ctx context.Context, text string, params []any) (*clien
 		named, _ = params[0].(client.Named)
 	}
 	if params != nil && named == nil {
-		return nil, &ArgumentError{"--params", `must be an object such as {"id":1} for several statements`}
+		return nil, usage.Invalid("--params", `must be an object such as {"id":1} for several statements`)
 	}
 	return s.sql().Script(ctx, text, named)
 }

@@ -6,12 +6,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // live prints each result of a live query until ctx is done.
 func (c *SQL) live(ctx context.Context, s *Session) error {
 	if c.Abort || c.Timeout != nil {
-		return &ArgumentError{"--live", "takes no --abort or --timeout"}
+		return usage.Invalid("--live", "takes no --abort or --timeout")
 	}
 	statement, err := c.liveStatement(s)
 	if err != nil {
@@ -52,7 +53,7 @@ func (c *SQL) liveStatement(s *Session) (string, error) {
 		statements = []string{string(text)} // The node reports the syntax error.
 	}
 	if len(statements) != 1 {
-		return "", &ArgumentError{"--live", "needs exactly one statement"}
+		return "", usage.Invalid("--live", "needs exactly one statement")
 	}
 	return statements[0], nil
 }

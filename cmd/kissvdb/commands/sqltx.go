@@ -7,17 +7,18 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 var (
-	errNested  = &ArgumentError{"BEGIN", "a transaction is open already; SAVEPOINT nests one"}
-	errUnended = &ArgumentError{"BEGIN", "has no COMMIT or ROLLBACK; nothing was run"}
+	errNested  = usage.Invalid("BEGIN", "a transaction is open already; SAVEPOINT nests one")
+	errUnended = usage.Invalid("BEGIN", "has no COMMIT or ROLLBACK; nothing was run")
 )
 
 func errNoBegin(statement string) error {
-	return &ArgumentError{syntax.FirstWord(statement), "has no matching BEGIN"}
+	return usage.Invalid(syntax.FirstWord(statement), "has no matching BEGIN")
 }
 
 // classOf classifies statement. An invalid statement is treated as a write, so that it is sent to the node,
@@ -107,7 +108,7 @@ func (s *Session) sendControl(ctx context.Context, statement string) error {
 	case c.Verb == syntax.VerbBegin && c.Mode == record.SQLDeferred:
 		return s.begin(ctx, client.Deferred)
 	case hasVerb(statement, "BEGIN"):
-		return &ArgumentError{"BEGIN", "takes only DEFERRED, IMMEDIATE or EXCLUSIVE; is a semicolon missing?"}
+		return usage.Invalid("BEGIN", "takes only DEFERRED, IMMEDIATE or EXCLUSIVE; is a semicolon missing?")
 	case tx == nil:
 		return errNoBegin(statement)
 	// The statement concerns a savepoint or is invalid. The node handles both cases.

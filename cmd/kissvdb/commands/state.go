@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Get prints the value of a key.
@@ -115,16 +116,16 @@ func (*Del) Help() string {
 func (c *Del) Run(ctx context.Context, s *Session) error {
 	switch {
 	case (c.Key == "") == (c.Prefix == nil):
-		return &ArgumentError{"<key>, --prefix", "give one of them"}
+		return usage.Invalid("<key>, --prefix", "give one of them")
 	case c.Prefix == nil:
 		deleted, err := s.Delete(ctx, c.Key, c.deleteOptions()...)
 		return s.printDeleted(deleted, err, c.Key)
 	case *c.Prefix == "":
-		return &ArgumentError{"--prefix", "is empty, which would delete all keys"}
+		return usage.Invalid("--prefix", "is empty, which would delete all keys")
 	case c.IfRevision != nil:
-		return &ArgumentError{"--if-revision", "is for a single key"}
+		return usage.Invalid("--if-revision", "is for a single key")
 	case isDocumentKey(*c.Prefix):
-		return &ArgumentError{"--prefix", "does not delete documents; kissvdb doc del does"}
+		return usage.Invalid("--prefix", "does not delete documents; kissvdb doc del does")
 	}
 	deleted, err := s.deletePrefix(ctx, *c.Prefix)
 	switch {

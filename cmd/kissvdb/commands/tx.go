@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Tx runs a transaction.
@@ -31,7 +32,7 @@ func (c *Tx) Run(ctx context.Context, s *Session) error {
 	}
 	text = trimBOM(text)
 	if reason := jsonProblem(text); reason != "" {
-		return &ArgumentError{c.File, reason}
+		return usage.Invalid(c.File, reason)
 	}
 	body := any(json.RawMessage(text))
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {

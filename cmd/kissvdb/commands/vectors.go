@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // CreateVectors creates a collection of vectors.
@@ -111,7 +112,7 @@ func (c *PutVector) Run(ctx context.Context, s *Session) error {
 	if c.TTL != nil {
 		point.TTL = *c.TTL
 		if point.TTL <= 0 {
-			return &ArgumentError{"--ttl", "must be above zero"}
+			return usage.Invalid("--ttl", "must be above zero")
 		}
 	}
 	if err := s.Vectors(c.Collection).Upsert(ctx, point); err != nil {
@@ -139,7 +140,7 @@ func (c *PatchVector) Run(ctx context.Context, s *Session) error {
 	}
 	// Check this here, because the node would silently ignore a patch of null.
 	if !bytes.HasPrefix(bytes.TrimSpace(patch), []byte("{")) {
-		return &ArgumentError{"<patch>", "is not a JSON object"}
+		return usage.Invalid("<patch>", "is not a JSON object")
 	}
 	if err := s.Vectors(c.Collection).PatchMeta(ctx, c.ID, patch); err != nil {
 		return err

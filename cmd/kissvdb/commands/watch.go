@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Watch prints changes as they happen.
@@ -100,15 +101,15 @@ func IsBookkeeping(key, prefix string) bool {
 func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 	switch {
 	case c.Snapshot && c.Since != "":
-		return 0, &ArgumentError{"--snapshot, --since", "give one of them"}
+		return 0, usage.Invalid("--snapshot, --since", "give one of them")
 	case c.First > 0 && c.Since != "":
-		return 0, &ArgumentError{"--first, --since", "give one of them"}
+		return 0, usage.Invalid("--first, --since", "give one of them")
 	case c.Cluster != "" && c.Since == "":
-		return 0, &ArgumentError{"--cluster", "needs --since"}
+		return 0, usage.Invalid("--cluster", "needs --since")
 	case c.First > 0 && c.Collection == "":
-		return 0, &ArgumentError{"--first", "needs --collection"}
+		return 0, usage.Invalid("--first", "needs --collection")
 	case c.First == 0 && c.Sort != nil:
-		return 0, &ArgumentError{"--sort", "needs --first"}
+		return 0, usage.Invalid("--sort", "needs --first")
 	case c.Snapshot || c.First > 0:
 		return 0, nil
 	case c.Since == "now":
@@ -118,7 +119,7 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 	case c.Since != "":
 		offset, err := strconv.ParseUint(c.Since, 10, 63)
 		if err != nil {
-			return 0, &ArgumentError{"--since", "is neither an offset nor now or oldest"}
+			return 0, usage.Invalid("--since", "is neither an offset nor now or oldest")
 		}
 		return offset, nil
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // A checkpoint records the progress of an import. It is stored next to the input file
@@ -40,7 +42,7 @@ func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
 	cp := &checkpoint{Into: im.Into, Key: keyPrefix + rand.Text(), Dialect: im.Dialect, SkipLines: im.SkipLines}
 	if src.origin == nil {
 		if im.Resume {
-			return nil, &OptionError{"--resume", "needs a file: standard input cannot be read again"}
+			return nil, usage.Invalid("--resume", "needs a file: standard input cannot be read again")
 		}
 		return cp, nil
 	}
@@ -64,7 +66,7 @@ func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
 			"start again without --resume", cp.path)
 	}
 	if last.Dialect != cp.Dialect || last.SkipLines != cp.SkipLines {
-		return nil, &OptionError{"--resume", "needs the same --dialect and --skip-lines as the interrupted import"}
+		return nil, usage.Invalid("--resume", "needs the same --dialect and --skip-lines as the interrupted import")
 	}
 	last.path, last.resumed = cp.path, true
 	return &last, nil

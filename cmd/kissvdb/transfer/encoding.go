@@ -1,12 +1,13 @@
 package transfer
 
 import (
-	"fmt"
 	"strings"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	unicodetext "golang.org/x/text/encoding/unicode"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // databaseEncodings maps the names that only PostgreSQL and MySQL use for encodings to the standard names.
@@ -30,8 +31,8 @@ func findEncoding(name string) (encoding.Encoding, error) {
 	}
 	charset, err := htmlindex.Get(name)
 	if err != nil {
-		return nil, &OptionError{"--encoding",
-			fmt.Sprintf("%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)}
+		return nil, usage.Invalidf("--encoding",
+			"%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)
 	}
 	if charset == unicodetext.UTF8 {
 		return nil, nil

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // Values of --dialect.
@@ -50,13 +52,13 @@ func (t *exactTable) open() error {
 
 func (t *exactTable) setDelimiter() (err error) {
 	if t.decimal != "" || t.quotes != "" || t.delimiter == " " {
-		return &OptionError{"--dialect", "excludes --decimal, --quotes and a space as --delimiter"}
+		return usage.Invalid("--dialect", "excludes --decimal, --quotes and a space as --delimiter")
 	}
 	usual := ","
 	if t.dialect.escapes {
 		usual = "\t"
 		if t.delimiter == `\` {
-			return &OptionError{"--delimiter", "cannot be the backslash, which begins the escapes of --dialect mysql"}
+			return usage.Invalid("--delimiter", "cannot be the backslash, which begins the escapes of --dialect mysql")
 		}
 	}
 	t.dialect.delimiter, err = parseDelimiter(cmp.Or(t.delimiter, usual))
@@ -75,8 +77,8 @@ func (t *exactTable) findNames() error {
 	case t.sql != nil && t.sql.insertable != nil:
 		t.names = t.sql.insertable
 	default:
-		return &OptionError{"--columns",
-			"is required, because a file of --dialect mysql has no header, and no existing SQL table names its columns"}
+		return usage.Invalid("--columns",
+			"is required, because a file of --dialect mysql has no header, and no existing SQL table names its columns")
 	}
 	if i := slices.Index(t.names, ""); i >= 0 {
 		return fmt.Errorf("column %d has no name: a header or --columns must name all columns", i+1)

@@ -17,6 +17,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // An Export writes data from a cluster to a file.
@@ -107,7 +108,7 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 		err = checkFormat(format, model)
 	}
 	if err == nil && ex.File == "-" && (format == formatNPY || format == formatSQLite) {
-		err = &OptionError{"--format", string(format) + " needs a file: name it with -o"}
+		err = usage.Invalid("--format", string(format)+" needs a file: name it with -o")
 	}
 	if err == nil && isTable {
 		if err = table.describe(ctx, ex.Client); err == nil && len(table.columns) == 0 {
@@ -125,11 +126,11 @@ func (ex *Export) chooseFormat(m model) (format, error) {
 	switch {
 	case ex.Dialect == "":
 	case ex.Dialect != dialectPostgres:
-		return "", &OptionError{"--dialect", fmt.Sprintf("must be %s for an export, not %q", dialectPostgres, ex.Dialect)}
+		return "", usage.Invalidf("--dialect", "must be %s for an export, not %q", dialectPostgres, ex.Dialect)
 	case ex.Format == "" && (extension == "" || extension == ".txt"):
 		return findFormat(string(formatCSV), ex.File, m)
 	case err == nil && f != formatCSV && f != formatTSV:
-		return "", &OptionError{"--dialect", "is for csv and tsv, but the --format is " + string(f)}
+		return "", usage.Invalid("--dialect", "is for csv and tsv, but the --format is "+string(f))
 	}
 	return f, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // A FolderImport stores each Markdown and text file below a folder as a document, whose id is the file's relative
@@ -118,11 +119,11 @@ func (f *FolderImport) chooseSource() (string, error) {
 			return "", err
 		}
 		if _, source = filepath.Split(absolute); source == "" {
-			return "", &OptionError{"--source", "is required, because the folder has no name"}
+			return "", usage.Invalid("--source", "is required, because the folder has no name")
 		}
 	}
 	if !utf8.ValidString(source) {
-		return "", &OptionError{"--source", fmt.Sprintf("must be UTF-8, which %q is not", source)}
+		return "", usage.Invalidf("--source", "must be UTF-8, which %q is not", source)
 	}
 	return source, nil
 }

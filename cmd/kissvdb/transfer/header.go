@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // delimiters are the characters that delimiter detection tries.
@@ -27,7 +28,7 @@ func parseDelimiter(named string) (string, error) {
 	case named == `\t`, named == "tab":
 		return "\t", nil
 	case utf8.RuneCountInString(named) > 1, strings.ContainsAny(named, "\"\r\n\uFFFD"):
-		return "", &OptionError{"--delimiter", fmt.Sprintf("must be one character or tab, not %q", named)}
+		return "", usage.Invalidf("--delimiter", "must be one character or tab, not %q", named)
 	}
 	return named, nil
 }
@@ -232,7 +233,7 @@ func (t *table) findID() {
 func (t *table) checkNames() error {
 	fail := func(err error) error {
 		if t.columnNames != nil {
-			return &OptionError{"--columns", err.Error()}
+			return usage.Invalid("--columns", err.Error())
 		}
 		return fmt.Errorf("line %d: %w", t.header.line, err)
 	}
@@ -251,7 +252,7 @@ func (t *table) checkNames() error {
 	all := strings.Join(t.used, ", ")
 	for name := range t.types {
 		if name != "" && !seen[name] {
-			return &OptionError{"--types", fmt.Sprintf("there is no column %s; there are %s", name, all)}
+			return usage.Invalidf("--types", "there is no column %s; there are %s", name, all)
 		}
 	}
 	if len(t.ids) > 0 && len(t.names) > 0 && t.id < 0 {

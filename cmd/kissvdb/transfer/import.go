@@ -3,10 +3,10 @@ package transfer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // An Import writes the rows of a file to a cluster.
@@ -99,15 +99,15 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	if im.NewIDs && (im.IDColumn != "" || run.model.ids() == nil) {
-		return Result{}, &OptionError{"--new-ids", "is for keys, documents and vectors, and excludes --id-column"}
+		return Result{}, usage.Invalid("--new-ids", "is for keys, documents and vectors, and excludes --id-column")
 	}
 	if im.KeepOrphans && run.model.ids() != nil {
-		return Result{}, &OptionError{"--keep-orphans", "is for sql and sql/TABLE"}
+		return Result{}, usage.Invalid("--keep-orphans", "is for sql and sql/TABLE")
 	}
 	if v, ok := run.model.(*vectors); ok {
 		v.column = im.VectorColumn
 	} else if im.VectorColumn != "" {
-		return Result{}, &OptionError{"--vector-column", "is for vector/NAME"}
+		return Result{}, usage.Invalid("--vector-column", "is for vector/NAME")
 	}
 	if run.src, err = openSource(im.File, im.Stdin); err != nil {
 		return Result{}, err
@@ -131,8 +131,7 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 // chooseFormat returns the format of the file. A dialect implies CSV if nothing else tells the format.
 func (im *importer) chooseFormat() (format, error) {
 	if im.Dialect != "" && im.Dialect != dialectPostgres && im.Dialect != dialectMySQL {
-		return "", &OptionError{"--dialect",
-			fmt.Sprintf("must be %s or %s, not %q", dialectPostgres, dialectMySQL, im.Dialect)}
+		return "", usage.Invalidf("--dialect", "must be %s or %s, not %q", dialectPostgres, dialectMySQL, im.Dialect)
 	}
 	f, err := im.src.format(im.Format, im.File, im.model)
 	if im.Dialect != "" && im.Format == "" && (err != nil || im.File == "-") {
@@ -144,7 +143,7 @@ func (im *importer) chooseFormat() (format, error) {
 // prepareText sets the encoding of a text file, and the lines to skip.
 func (im *importer) prepareText(format format) error {
 	if format != formatCSV && format != formatTSV && (im.Dialect != "" || im.SkipLines > 0) {
-		return &OptionError{"--dialect, --skip-lines", "are for csv and tsv, but the --format is " + string(format)}
+		return usage.Invalid("--dialect, --skip-lines", "are for csv and tsv, but the --format is "+string(format))
 	}
 	if format == formatNPY || format == formatSQLite {
 		return nil
@@ -156,14 +155,14 @@ func (im *importer) prepareText(format format) error {
 		return err
 	}
 	if _, err := im.src.text().Peek(1); im.SkipLines > 0 && errors.Is(err, io.EOF) {
-		return &OptionError{"--skip-lines", fmt.Sprintf("the file has nothing after line %d", im.SkipLines)}
+		return usage.Invalidf("--skip-lines", "the file has nothing after line %d", im.SkipLines)
 	}
 	return nil
 }
 
 func (im *importer) load(ctx context.Context, format format) error {
 	if format != formatJSON && format != formatJSONLines && (im.Records != "" || im.ExtendedJSON) {
-		return &OptionError{"--records, --extended-json", "are for JSON"}
+		return usage.Invalid("--records, --extended-json", "are for JSON")
 	}
 	if err := im.prepareText(format); err != nil {
 		return err
@@ -216,8 +215,8 @@ func (im *importer) open(format format) (in rowReader, err error) {
 // openJSON returns the rows of a JSON file. needsID says whether they must have ids.
 func (im *importer) openJSON(format format, needsID bool) (in rowReader, err error) {
 	if im.Delimiter+im.Decimal+im.Quotes+im.Columns+im.Types+im.Null != "" {
-		return nil, &OptionError{"--delimiter, --decimal, --quotes, --columns, --types, --null",
-			"are for tables, not for JSON"}
+		return nil, usage.Invalid("--delimiter, --decimal, --quotes, --columns, --types, --null",
+			"are for tables, not for JSON")
 	}
 	path, err := im.findRecords(format, needsID)
 	if err != nil {
@@ -242,10 +241,10 @@ func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	}
 	o.sql, _ = im.model.(*sqlTable)
 	if o.decimal != "" && o.decimal != "." && o.decimal != "," {
-		return nil, &OptionError{"--decimal", "must be a period or a comma"}
+		return nil, usage.Invalid("--decimal", "must be a period or a comma")
 	}
 	if o.quotes != "" && o.quotes != quotesCSV && o.quotes != quotesNone {
-		return nil, &OptionError{"--quotes", fmt.Sprintf("must be %s or %s, not %q", quotesCSV, quotesNone, o.quotes)}
+		return nil, usage.Invalidf("--quotes", "must be %s or %s, not %q", quotesCSV, quotesNone, o.quotes)
 	}
 	var err error
 	if o.types, err = parseTypes(im.Types); err != nil {

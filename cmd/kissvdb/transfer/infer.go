@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // A columnType is the type of a column's cells. The empty string means that the type is unknown.
@@ -39,7 +41,7 @@ func parseTypes(list string) (columnTypes, error) {
 				parts[n+1] = part + "," + parts[n+1]
 				continue
 			}
-			return nil, &OptionError{"--types", fmt.Sprintf("accepts text, number, boolean and json, not %q", t)}
+			return nil, usage.Invalidf("--types", "accepts text, number, boolean and json, not %q", t)
 		}
 		types[name] = t
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -77,8 +78,8 @@ func (im *importer) loadScript(ctx context.Context) error {
 	case err != nil:
 		return err
 	case im.SkipExisting && s == nil:
-		return &OptionError{"--skip-existing",
-			"needs a dump: a script that creates its tables, and runs without an error in an empty database"}
+		return usage.Invalid("--skip-existing",
+			"needs a dump: a script that creates its tables, and runs without an error in an empty database")
 	case im.SkipExisting:
 		im.reportRejected(s)
 		return im.mergeFile(ctx, s.file)

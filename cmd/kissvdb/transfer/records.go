@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // API responses and GeoJSON files consist of a single JSON object, with the records in an array that may be
@@ -160,6 +162,6 @@ func openRecords(src *source, path string) (rowReader, error) {
 	case err != nil && !errors.Is(err, errNotObject):
 		return nil, in.wrap(err)
 	}
-	return nil, &OptionError{"--records",
-		fmt.Sprintf("the file has no array at %s; it has %s", path, readEnvelope(src.text()).listArrays())}
+	return nil, usage.Invalidf("--records",
+		"the file has no array at %s; it has %s", path, readEnvelope(src.text()).listArrays())
 }

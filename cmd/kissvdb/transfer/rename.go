@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // renameTable returns the definitions of a table and its indexes under the new table name. objects must
@@ -15,7 +17,7 @@ import (
 func renameTable(ctx context.Context, objects []schemaObject, name string) (renamed []schemaObject, err error) {
 	table := objects[0]
 	if !table.hasRows() {
-		return nil, &OptionError{"--as", "is for a table with rows of its own, but sql/" + table.name + " stores none"}
+		return nil, usage.Invalid("--as", "is for a table with rows of its own, but sql/"+table.name+" stores none")
 	}
 	f, err := openSQLite("schema", "memory")
 	if err != nil {
@@ -42,7 +44,7 @@ func renameTable(ctx context.Context, objects []schemaObject, name string) (rena
 	// constraints.
 	rename := "ALTER TABLE " + sqlite3.QuoteIdentifier(table.name) + " RENAME TO " + sqlite3.QuoteIdentifier(name)
 	if err := f.exec(rename); err != nil {
-		return nil, &OptionError{"--as", err.Error()}
+		return nil, usage.Invalid("--as", err.Error())
 	}
 	if renamed, err = readSchema(ctx, f); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
@@ -51,7 +52,7 @@ func ParsePattern(text string) (p Pattern, err error) {
 	var named bool
 	p.kind, p.name, named = strings.Cut(text, "/")
 	if !slices.Contains([]string{"state", "doc", "vector", "sql"}, p.kind) || named && p.name == "" {
-		return p, &OptionError{"--only", fmt.Sprintf("%q is not state/KEY, doc/NAME, vector/NAME or sql/TABLE", text)}
+		return p, usage.Invalidf("--only", "%q is not state/KEY, doc/NAME, vector/NAME or sql/TABLE", text)
 	}
 	p.name, p.prefix = strings.CutSuffix(p.name, "*")
 	p.prefix = p.prefix || !named
@@ -79,17 +80,17 @@ var collectionName = regexp.MustCompile(`^[\w-][\w.-]*$`)
 // as a prefix, as in sql/old.
 func (r *Restore) SetName(name string) error {
 	if len(r.Only) != 1 || r.Only[0].prefix || r.Only[0].kind == "state" {
-		return &OptionError{"--as", "needs one table or collection in --only, without *"}
+		return usage.Invalid("--as", "needs one table or collection in --only, without *")
 	}
 	p := r.Only[0]
 	name = strings.TrimPrefix(name, p.kind+"/")
 	switch {
 	case name == "" || strings.Contains(name, "/"):
-		return &OptionError{"--as", fmt.Sprintf("must be a name such as %s_old, not %q", p.name, name)}
+		return usage.Invalidf("--as", "must be a name such as %s_old, not %q", p.name, name)
 	case p.kind != "sql" && !collectionName.MatchString(name):
-		return &OptionError{"--as", fmt.Sprintf("allows only A-Z a-z 0-9 _ . - and no leading dot, not %q", name)}
+		return usage.Invalidf("--as", "allows only A-Z a-z 0-9 _ . - and no leading dot, not %q", name)
 	case p.matches(name):
-		return &OptionError{"--as", "must differ from the original name, " + p.String()}
+		return usage.Invalid("--as", "must differ from the original name, "+p.String())
 	}
 	r.As = name
 	return nil

@@ -35,20 +35,14 @@
 package transfer
 
 import (
-	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
-
-// An OptionError reports an invalid option.
-type OptionError struct{ Option, Reason string }
-
-// Error implements error.
-func (e *OptionError) Error() string { return e.Option + ": " + e.Reason }
 
 // format is a file format.
 type format string
@@ -84,7 +78,7 @@ func findFormat(named, path string, m model) (format, error) {
 				return f, nil
 			}
 		}
-		return "", &OptionError{"--format", fmt.Sprintf("%q is not known", named)}
+		return "", usage.Invalidf("--format", "%q is not known", named)
 	}
 	if path == "-" {
 		if _, ok := m.(statements); ok {
@@ -94,8 +88,7 @@ func findFormat(named, path string, m model) (format, error) {
 	}
 	f, ok := extensions[strings.ToLower(filepath.Ext(path))]
 	if !ok {
-		return "", &OptionError{"--format",
-			fmt.Sprintf("is required, because the name %s does not tell the format", path)}
+		return "", usage.Invalidf("--format", "is required, because the name %s does not tell the format", path)
 	}
 	return f, nil
 }
@@ -104,7 +97,7 @@ func findFormat(named, path string, m model) (format, error) {
 // and warnings.
 func chooseModel(where, metric string, notes io.Writer) (model, error) {
 	if !slices.Contains([]client.Metric{"", client.Cosine, client.Dot, client.Euclidean}, client.Metric(metric)) {
-		return nil, &OptionError{"--metric", "must be cosine, dot or euclidean"}
+		return nil, usage.Invalid("--metric", "must be cosine, dot or euclidean")
 	}
 	kind, name, named := strings.Cut(where, "/")
 	switch {
@@ -119,7 +112,7 @@ func chooseModel(where, metric string, notes io.Writer) (model, error) {
 	case kind == "sql" && name != "":
 		return &sqlTable{name: name, notes: notes}, nil
 	}
-	return nil, &OptionError{where, "is not state, doc/NAME, vector/NAME, sql or sql/TABLE"}
+	return nil, usage.Invalid(where, "is not state, doc/NAME, vector/NAME, sql or sql/TABLE")
 }
 
 // checkFormat returns an error if the model does not support the format.
@@ -128,11 +121,11 @@ func checkFormat(f format, m model) error {
 	_, isSQL := m.(statements)
 	switch {
 	case isSQL && !f.isDump():
-		return &OptionError{"--format", "must be sql or sqlite for a whole database; use sql/TABLE for other formats"}
+		return usage.Invalid("--format", "must be sql or sqlite for a whole database; use sql/TABLE for other formats")
 	case f.isDump() && !isSQL:
-		return &OptionError{"--format", string(f) + " is for a whole SQL database: specify sql as the data to transfer"}
+		return usage.Invalid("--format", string(f)+" is for a whole SQL database: specify sql as the data to transfer")
 	case f == formatNPY && !isVectors:
-		return &OptionError{"--format", "npy is for vectors"}
+		return usage.Invalid("--format", "npy is for vectors")
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // compressedExtensions may follow the format's extension in a file name.
@@ -140,7 +142,7 @@ func (s *source) format(named, path string, m model) (format, error) {
 	}
 	_, isDocuments := m.(*documents)
 	isText := isDocuments && named == "" && isTextFileID(filepath.Base(path))
-	if option, ok := errors.AsType[*OptionError](err); ok && isText {
+	if option, ok := errors.AsType[*usage.Error](err); ok && isText {
 		option.Reason += "; to store a text as one document, import its folder"
 	}
 	if err != nil {
