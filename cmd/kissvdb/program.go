@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 	"github.com/kissvdb/kissvdb/internal/permission"
 )
@@ -45,7 +46,7 @@ func (p *Program) Run(ctx context.Context) int {
 	if err == nil {
 		return exitOK
 	}
-	if failed, ok := errors.AsType[*commands.ExitError](err); ok {
+	if failed, ok := errors.AsType[*child.ExitError](err); ok {
 		// The subprocess has already reported its own error.
 		return failed.Status
 	}

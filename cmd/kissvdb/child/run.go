@@ -2,6 +2,7 @@ package child
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -10,13 +11,27 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 )
 
 // terminateGrace is how long a subprocess may take to exit after SIGTERM before it gets SIGKILL. A
 // subprocess is terminated when the lock or the queue job that it runs under is lost.
 const terminateGrace = time.Second
+
+// A Subprocess is a program that a command runs for the user.
+type Subprocess struct {
+	Args    []string
+	Environ []string // variables to add to the inherited environment
+	Stdin   io.Reader
+
+	// ForwardSignals passes the signals that would end this process on to the subprocess.
+	ForwardSignals bool
+}
+
+// An ExitError reports the exit status of a subprocess, as a shell would.
+type ExitError struct{ Status int }
+
+// Error implements error.
+func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
 // Parent holds the environment, output streams and signals that this process passes on to a subprocess.
 type Parent struct {
@@ -32,7 +47,7 @@ type Parent struct {
 // The subprocess gets a process group of its own, so that signals reach its children too.
 // If it reads from a terminal it must stay in the foreground group, to which the terminal
 // itself sends SIGINT and SIGQUIT.
-func (p Parent) Run(ctx context.Context, sub commands.Subprocess) error {
+func (p Parent) Run(ctx context.Context, sub Subprocess) error {
 	// Keep this OS thread alive, because Linux terminates the subprocess when the thread that started it
 	// exits.
 	runtime.LockOSThread()
@@ -89,7 +104,7 @@ func (p Parent) Run(ctx context.Context, sub commands.Subprocess) error {
 	}
 }
 
-// exitStatus converts the result of cmd.Wait to nil or a *commands.ExitError. As in a shell, death by a
+// exitStatus converts the result of cmd.Wait to nil or a *ExitError. As in a shell, death by a
 // signal gives the status 128 plus the signal number.
 func exitStatus(state *os.ProcessState, err error) error {
 	if state == nil {
@@ -99,7 +114,7 @@ func exitStatus(state *os.ProcessState, err error) error {
 		return nil
 	}
 	if status := state.Sys().(syscall.WaitStatus); status.Signaled() {
-		return &commands.ExitError{Status: 128 + int(status.Signal())}
+		return &ExitError{Status: 128 + int(status.Signal())}
 	}
-	return &commands.ExitError{Status: state.ExitCode()}
+	return &ExitError{Status: state.ExitCode()}
 }

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
@@ -45,8 +46,8 @@ type Session struct {
 	// does not cancel the derived context.
 	Interruptible func(ctx context.Context) (context.Context, context.CancelFunc)
 	// Spawn runs a subprocess, and terminates it when ctx is done. If it fails, the error is
-	// an [*ExitError].
-	Spawn func(ctx context.Context, sub Subprocess) error
+	// an [*child.ExitError].
+	Spawn func(ctx context.Context, sub child.Subprocess) error
 
 	tx       *client.SQLTx // the open SQL transaction, or nil
 	conn     connection

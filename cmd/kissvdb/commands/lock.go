@@ -4,29 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os/exec"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
-
-// A Subprocess is a program that a command runs for the user.
-type Subprocess struct {
-	Args    []string
-	Environ []string // variables to add to the inherited environment
-	Stdin   io.Reader
-
-	// ForwardSignals passes the signals that would end this process on to the subprocess.
-	ForwardSignals bool
-}
-
-// An ExitError reports the exit status of a subprocess, as a shell would.
-type ExitError struct{ Status int }
-
-// Error implements error.
-func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
 // Invocation holds the program that "lock" or "queue work" runs, and its arguments. Flags after the
 // program's name are passed to the program.
@@ -80,7 +64,7 @@ func (c *Lock) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	if err = ctx.Err(); err == nil {
-		err = s.Spawn(lock.Context(), Subprocess{
+		err = s.Spawn(lock.Context(), child.Subprocess{
 			Args:           c.Command,
 			Environ:        []string{fmt.Sprint("KISSVDB_FENCING_TOKEN=", lock.Token())},
 			Stdin:          s.Stdin,

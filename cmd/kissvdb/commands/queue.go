@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
@@ -102,7 +103,7 @@ func (c *WorkQueue) handle(ctx context.Context, s *Session, job *client.Job) err
 			return err
 		}
 	}
-	err := s.Spawn(claimed, Subprocess{
+	err := s.Spawn(claimed, child.Subprocess{
 		Args: c.Command, Stdin: strings.NewReader(strings.TrimSuffix(input, "\n") + "\n"),
 		Environ: []string{"KISSVDB_JOB_ID=" + job.ID, fmt.Sprint("KISSVDB_JOB_ATTEMPTS=", job.Attempts)},
 	})
