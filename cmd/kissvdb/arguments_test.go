@@ -3,7 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestUnknownCommands(t *testing.T) {
@@ -29,20 +28,6 @@ func TestHelpCommand(t *testing.T) {
 		want, _, _ := runOnce(strings.Fields(same)...)
 		if stdout, stderr, code := runOnce(strings.Fields(line)...); code != exitOK || stdout != want || want == "" {
 			t.Errorf("%s: exit %d, %q, %q", line, code, stdout, stderr)
-		}
-	}
-}
-
-func TestDurations(t *testing.T) {
-	const day = 24 * time.Hour
-	for text, want := range map[string]time.Duration{"90s": 90 * time.Second, "7d": 7 * day, "1.5d": 36 * time.Hour, "2w1d3h": 15*day + 3*time.Hour} {
-		if got, err := parseDuration(text, nil); got != want || err != nil {
-			t.Errorf("%s: %v, %v", text, got, err)
-		}
-	}
-	for _, text := range []string{"", "7", "-1d", "d", "1.2.3d", "7days", "1y", "99999999w"} {
-		if got, err := parseDuration(text, nil); err == nil {
-			t.Errorf("%q is %v", text, got)
 		}
 	}
 }

@@ -10,12 +10,8 @@ import (
 	"math"
 	"net/http"
 	"os"
-	"regexp"
 	"strconv"
-	"strings"
 	"time"
-
-	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
@@ -41,45 +37,6 @@ func (*backupCommand) Help() string {
 		"  kissvdb backup monday.backup\n" +
 		"  kissvdb backup /mnt/backups/\n" +
 		"  kissvdb backup list /mnt/backups/"
-}
-
-// Backups holds the settings for accessing and decrypting backups.
-type Backups struct {
-	Endpoint string `name:"s3-endpoint" env:"AWS_ENDPOINT_URL_S3,AWS_ENDPOINT_URL" placeholder:"URL" group:"Backup:" help:"S3 service of the bucket, if it is not Amazon's. The URL may have a path."`
-	KeyFile  Path   `env:"BACKUP_KEY_FILE" placeholder:"FILE" group:"Backup:" help:"Key that encrypts the backups, as kissvdb backup keygen or age-keygen makes it."`
-}
-
-func (b *Backups) target(name BackupTarget) archive.Target {
-	return archive.Target{Name: string(name), Endpoint: b.Endpoint, KeyFile: string(b.KeyFile)}
-}
-
-// source returns the location from which to read the named backup. The name "-" means standard input.
-func (b *Backups) source(name BackupTarget, p *Program) archive.Target {
-	from := b.target(name)
-	if name == "-" {
-		from.Stream = p.Stdin
-	}
-	return from
-}
-
-// BackupTarget is a file, a directory or a bucket with backups.
-type BackupTarget string
-
-var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:/`)
-
-// parseBackupTarget parses a path or an s3:// URL, and refuses any other URL. If such a URL were accepted,
-// it would be treated as a directory name, and the backup would stay on this machine while the user
-// believed it to be elsewhere.
-func parseBackupTarget(text string, tag *kong.Tag) (BackupTarget, error) {
-	switch {
-	case text == "" && tag.Arg:
-		return "", errors.New("is empty")
-	case urlScheme.MatchString(text) && !strings.HasPrefix(text, "s3://"):
-		return "", errors.New("is a URL, but not s3://BUCKET/PREFIX: " +
-			"other services with the S3 protocol also need --s3-endpoint")
-	}
-	path, err := parsePath(text, tag)
-	return BackupTarget(path), err
 }
 
 // createBackup saves all data of a running cluster.
@@ -264,7 +221,7 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 	if !c.Replay && (c.Moment != Moment{} || c.Temp != "") {
 		return usage.Invalid("--replay", "is required with --to, --cluster and --temp")
 	}
-	from := c.source(c.From, p)
+	from := c.source(c.From, p.Stdin)
 	if c.Repair {
 		if !from.IsRepository() {
 			return usage.Invalid("--repair", "is for a folder or bucket of backups")

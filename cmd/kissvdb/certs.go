@@ -10,8 +10,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/alecthomas/kong"
-
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
@@ -22,12 +20,6 @@ type certsCommand struct {
 	Dir   Path     `default:"certs" help:"Folder for the authority, with a folder for each node in it."`
 	Days  int64    `default:"825" max:"3650" help:"How many days the certificates are valid."`
 	Renew bool     `help:"Also renew certificates that are still valid for a long time."`
-}
-
-// Holder identifies a node that gets a certificate, and the host names under which its API is reached.
-type Holder struct {
-	ID    NodeID
-	Hosts []string
 }
 
 // Help returns the long text of --help.
@@ -43,29 +35,6 @@ Keep ca.key private: with it, anyone can add nodes. A running node notices a new
 The same files work for HTTPS: use node.crt as TLS_CERT and node.key as TLS_KEY, and pass --tls-ca ca.crt to the other commands. Example:
 
   kissvdb certs n1=db1 n2=db2 n3=db3`
-}
-
-func parseHolder(text string, tag *kong.Tag) (Holder, error) {
-	id, hosts, _ := strings.Cut(text, "=")
-	if id == "" {
-		return Holder{}, fmt.Errorf("%s is not ID or ID=HOST", quoteValue(text))
-	}
-	parsed, err := parseNodeID(id, tag)
-	if err != nil {
-		return Holder{}, err
-	}
-	holder := Holder{ID: parsed}
-	for _, part := range split(hosts) {
-		host, err := parseHost(part, tag)
-		if err != nil {
-			return Holder{}, err
-		}
-		if host == "" {
-			return Holder{}, fmt.Errorf("%s has an empty host", quoteValue(text))
-		}
-		holder.Hosts = append(holder.Hosts, string(host))
-	}
-	return holder, nil
 }
 
 // Run creates or renews the certificates, and prints the status of each.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -9,8 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/alecthomas/kong"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
@@ -43,15 +43,6 @@ func (e *Endpoint) AfterApply() error {
 	}
 	if (e.TLSCert == "") != (e.TLSKey == "") {
 		return usage.Invalid("TLS_CERT, TLS_KEY", "must be set together")
-	}
-	return nil
-}
-
-// AfterApply discards KISSVDB_ENDPOINTS if the command line selects the local node with --port, --bind or
-// --unsafe-bind.
-func (c *Cluster) AfterApply(ctx *kong.Context) error {
-	if countFlags(ctx, "endpoints") == 0 && countFlags(ctx, "port", "bind", "unsafe-bind") > 0 {
-		c.Endpoints = nil
 	}
 	return nil
 }
@@ -118,6 +109,7 @@ func (s *Settings) transient() bool {
 	return s.Elastic && !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.ID == s.NodeID })
 }
 
+// clustered reports whether the node founds or joins a cluster with other nodes.
 func (s *Settings) clustered() bool { return len(s.Peers) > 0 || len(s.Join) > 0 }
 
 func (s *Settings) checkJoin() error {
@@ -133,7 +125,7 @@ func (s *Settings) checkPeerAddress() error {
 		return usage.Invalid("--cluster-addr", "is empty")
 	}
 	host, port := s.ClusterAddr.split()
-	if address, err := netip.ParseAddr(host); err == nil && address.IsUnspecified() {
+	if isUnspecified(host) {
 		return usage.Invalidf(clusterAddr,
 			"is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)
 	}
@@ -245,6 +237,9 @@ func (s *Settings) checkReachable(ctx context.Context) error {
 	return nil
 }
 
+// resolveTimeout limits the lookup of a host name in the settings.
+const resolveTimeout = 3 * time.Second
+
 // isLocalHost reports whether host is a name or address of this machine. It returns false if host cannot be
 // resolved.
 func isLocalHost(ctx context.Context, host string) bool {
@@ -315,7 +310,27 @@ func isLoopback(host string) bool {
 	return err == nil && address.IsLoopback()
 }
 
+// isUnspecified reports whether host is an IP address that stands for all addresses, such as 0.0.0.0.
 func isUnspecified(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return err == nil && address.IsUnspecified()
+}
+
+// shortKey returns the error text for a key that is too short to sign tokens.
+func shortKey(key Secret) string {
+	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token",
+		len(key), access.MinKey)
+}
+
+// checkProviders checks the settings of sign-in and visitors for nodes that have this API key and serve SQL. It
+// also returns the warnings about settings that those nodes ignore.
+func checkProviders(apiKey Secret, signIn SignIn, public Public) (warnings []string, err error) {
+	if signIn.ignored() {
+		warnings = append(warnings, ignoredSignIn)
+	}
+	if public.ignored() {
+		warnings = append(warnings, ignoredPublic)
+	}
+	s := Settings{Endpoint: Endpoint{APIKey: apiKey}, SignIn: signIn, Public: public, SQLiteEnabled: true}
+	return warnings, cmp.Or(s.checkSignIn(), s.checkPublic())
 }

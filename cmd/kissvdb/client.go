@@ -11,9 +11,10 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
@@ -26,6 +27,28 @@ const callTimeout = 10 * time.Second
 
 // retryTimeout is how long a command retries while the cluster is unavailable.
 const retryTimeout = 10 * time.Second
+
+// Target holds the flags with which a command connects to the local node. They reuse the node's own
+// settings, so a command finds a node that runs with the same environment.
+type Target struct {
+	Endpoint
+	TLSCA Path `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"HTTP API:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
+}
+
+// Cluster holds the flags with which a command connects to a cluster.
+type Cluster struct {
+	Endpoints Endpoints `env:"KISSVDB_ENDPOINTS" placeholder:"URL,..." group:"HTTP API:" help:"Nodes of the cluster; one is enough. Unset is the node on this machine, with the same settings."`
+	Target
+}
+
+// AfterApply discards KISSVDB_ENDPOINTS if the command line selects the local node with --port, --bind or
+// --unsafe-bind.
+func (c *Cluster) AfterApply(ctx *kong.Context) error {
+	if countFlags(ctx, "endpoints") == 0 && countFlags(ctx, "port", "bind", "unsafe-bind") > 0 {
+		c.Endpoints = nil
+	}
+	return nil
+}
 
 // urls returns the endpoints that the user has specified, or else the URL of the local node.
 func (c *Cluster) urls() []string {
@@ -91,14 +114,7 @@ func (t *Target) url() string {
 	case isUnspecified(host):
 		host = "::1"
 	}
-	return scheme(t.secure()) + "://" + net.JoinHostPort(host, strconv.FormatInt(t.Port, 10))
-}
-
-func scheme(secure bool) string {
-	if secure {
-		return "https"
-	}
-	return "http"
+	return nodeURL(t.secure(), host, t.Port)
 }
 
 // dialer opens the connections of a client.
@@ -168,3 +184,7 @@ func (t *Target) dialTLS() (dialer, error) {
 		return conn, err
 	}, nil
 }
+
+// transferRetryTimeout is how long an import or export retries when the cluster is not
+// available.
+const transferRetryTimeout = time.Minute

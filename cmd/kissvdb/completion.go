@@ -87,7 +87,7 @@ func (c *completeCommand) Run(ctx context.Context, p *Program) error {
 	if models, qualified := line.models(last); models != nil {
 		ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 		defer cancel()
-		all = append(all, line.collections(ctx, newEnvironment(p.Environ), models, qualified)...)
+		all = append(all, line.collections(ctx, p.env(), models, qualified)...)
 	}
 	for _, completion := range all {
 		if strings.HasPrefix(completion, last) {

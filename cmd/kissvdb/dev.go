@@ -67,7 +67,10 @@ func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.
 
 // Run starts the nodes and supervises them until ctx ends. It fails if the cluster does not start.
 func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
-	if err := c.checkProviders(p); err != nil {
+	// A mistake in the settings of embedding, sign-in or visitors is reported once, instead of by each node.
+	warnings, err := checkProviders(c.APIKey, c.SignIn, c.Public)
+	p.warn(append(p.env().warnings(), warnings...))
+	if err != nil {
 		return err
 	}
 	// Handle all signals that would end the process, so that no node keeps running.
@@ -100,15 +103,15 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 			return err
 		}
 	}
-	settings := append(childEnviron(p.Environ), "LOGS="+devLogLevel(newEnvironment(p.Environ)))
-	settings = append(settings, c.SignIn.variables()...)
-	settings = append(settings, c.Public.variables()...)
+	variables := append(childEnviron(p.Environ), "LOGS="+devLogLevel(p.env()))
+	variables = append(variables, c.SignIn.variables()...)
+	variables = append(variables, c.Public.variables()...)
 	embedURL := string(c.EmbedURL)
-	if env := newEnvironment(p.Environ); embedURL == "" && env.whyIgnored("EMBED_URL") != "" {
+	if env := p.env(); embedURL == "" && env.whyIgnored("EMBED_URL") != "" {
 		embedURL = env["EMBED_URL"] // The nodes ignore it too, and tell their clients why.
 	}
-	settings = append(settings, "EMBED_URL="+embedURL)
-	environ := settings
+	variables = append(variables, "EMBED_URL="+embedURL)
+	environ := variables
 	for _, key := range c.keys() {
 		// Pass the key in the environment, because other users of this machine can see command-line flags.
 		environ = append(slices.Clone(environ), key.variable+"="+string(key.value))
@@ -140,29 +143,13 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if err != nil {
 		return err
 	}
-	prefix, err := c.assignments(settings)
+	prefix, err := c.assignments(variables)
 	if err != nil {
 		return err
 	}
 	return c.supervise(ctx, p, view, nodes, func(node *devNode) string {
 		return prefix + group.CommandLine(c.arguments(node, nodes))
 	})
-}
-
-// checkProviders reports a mistake in the settings of embedding, sign-in or visitors once, instead of leaving that to
-// each node.
-func (c *devCommand) checkProviders(p *Program) error {
-	for _, warning := range newEnvironment(p.Environ).warnings() {
-		fmt.Fprintln(p.Stderr, "warning:", warning)
-	}
-	if c.SignIn.ignored() {
-		fmt.Fprintln(p.Stderr, "warning:", ignoredSignIn)
-	}
-	if c.Public.ignored() {
-		fmt.Fprintln(p.Stderr, "warning:", ignoredPublic)
-	}
-	ofNodes := Settings{Endpoint: Endpoint{APIKey: c.APIKey}, SignIn: c.SignIn, Public: c.Public, SQLiteEnabled: true}
-	return cmp.Or(ofNodes.checkSignIn(), ofNodes.checkPublic())
 }
 
 // supervise is called once the cluster is ready. It writes the file through which client commands find the
@@ -268,18 +255,14 @@ func (k *devKey) inShell() string { return "$(cat " + child.ShellWord(k.file) + 
 // contains the keys and the node settings found in environ, except for the OTLP headers, which are secret.
 // It also makes the node stop together with this process.
 func (c *devCommand) assignments(environ []string) (string, error) {
-	parser, err := newParser(&commandLine{}, nil, io.Discard, func(int) {})
+	parser, err := newParser(&Settings{}, nil, io.Discard, func(int) {})
 	if err != nil {
 		return "", err
 	}
 	names := []string{"GOGC", "GOMEMLIMIT"}
-	for _, verb := range parser.Model.Children {
-		if verb.Name == "serve" {
-			for _, flag := range verb.Flags {
-				if _, secret := flag.Target.Interface().(Headers); !secret {
-					names = append(names, flag.Envs...)
-				}
-			}
+	for _, flag := range parser.Model.Flags {
+		if _, secret := flag.Target.Interface().(Headers); !secret {
+			names = append(names, flag.Envs...)
 		}
 	}
 	var text strings.Builder
@@ -359,7 +342,7 @@ func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes [
 	for _, node := range nodes {
 		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.PID())
 	}
-	if bind := newEnvironment(p.Environ)["BIND_ADDR"]; bind != "" && !isLoopback(bind) {
+	if bind := p.env()["BIND_ADDR"]; bind != "" && !isLoopback(bind) {
 		text.WriteString("\n" + ignoredBind)
 	}
 	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n"+

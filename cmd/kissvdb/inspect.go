@@ -34,7 +34,7 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	return c.withTemp(p, c.Source, func(cfg offline.Config) error {
-		contents, err := offline.Inspect(ctx, cfg, c.source(c.Source, p), to)
+		contents, err := offline.Inspect(ctx, cfg, c.source(c.Source, p.Stdin), to)
 		if err != nil {
 			return err
 		}

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/permission"
@@ -50,35 +47,8 @@ func readableAttr(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// logger returns the logger for messages from package main, labeled as the component "program". The
+// programLogger returns the logger for the messages of the process itself, labeled as the component "program". The
 // components of a node add their own labels.
-func (c *serveCommand) logger(to *slog.Logger) *slog.Logger {
-	return to.With("component", "program", "node", string(c.NodeID))
-}
-
-// report writes the error that ends the program to Stderr as one line. If serve was asked to log in JSON,
-// the line is JSON too, even if the other settings are invalid.
-func (p *Program) report(ctx context.Context, text string) {
-	serves := len(p.Args) == 0 || p.Args[0] == "serve" || strings.HasPrefix(p.Args[0], "-")
-	if !serves || p.rawSetting("log-format", "LOG_FORMAT") != string(logJSON) {
-		fmt.Fprintf(p.Stderr, "kissvdb: %s\n", text)
-		return
-	}
-	c := serveCommand{}
-	c.NodeID = NodeID(cmp.Or(p.rawSetting("node-id", "NODE_ID"), "n1"))
-	c.logger(newLogger(p.Stderr, 0, logJSON)).Log(ctx, levelCritical, text)
-}
-
-// rawSetting returns the unparsed value of a setting from its flag or else its environment variable. It
-// works even if the command line is invalid.
-func (p *Program) rawSetting(flag, variable string) string {
-	text := newEnvironment(p.Environ)[variable]
-	for i, argument := range p.Args {
-		if value, found := strings.CutPrefix(argument, "--"+flag+"="); found {
-			text = value
-		} else if argument == "--"+flag && i+1 < len(p.Args) {
-			text = p.Args[i+1]
-		}
-	}
-	return text
+func programLogger(to *slog.Logger, id NodeID) *slog.Logger {
+	return to.With("component", "program", "node", string(id))
 }

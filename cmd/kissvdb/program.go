@@ -2,14 +2,17 @@ package main
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"os"
-	"strings"
+	"os/signal"
+	"path/filepath"
 
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
-	"github.com/kissvdb/kissvdb/internal/permission"
+	"github.com/mattn/go-isatty"
+	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Program represents one invocation of kissvdb. It holds the arguments, environment and standard streams
@@ -36,25 +39,93 @@ type Program struct {
 	ApplyFailpoint func(entry []byte) error
 }
 
-// Run runs the command until it is done or ctx ends, and returns the exit code. It
-// writes an error to Stderr as one line.
-func (p *Program) Run(ctx context.Context) int {
-	verb, err := parse(p.Args, newEnvironment(p.Environ), p.Stdout)
-	if err == nil && verb != nil {
-		err = explainUnreachable(verb, verb.Run(ctx, p))
+// printer returns a printer to the standard output.
+func (p *Program) printer(format results.Format) *results.Printer {
+	return &results.Printer{Out: p.Stdout, Format: format, Width: terminalWidth(p.Stdout)}
+}
+
+// history returns the name of the file with the history of the SQL shell.
+func (p *Program) history() string {
+	if home := p.env()["HOME"]; home != "" {
+		return filepath.Join(home, ".kissvdb_history")
 	}
-	if err == nil {
-		return exitOK
+	return ""
+}
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && isatty.IsTerminal(f.Fd())
+}
+
+// terminalWidth returns the width of w in columns, or 0 if w is not a terminal.
+func terminalWidth(w io.Writer) int {
+	if !isTerminal(w) {
+		return 0
 	}
-	if failed, ok := errors.AsType[*child.ExitError](err); ok {
-		// The subprocess has already reported its own error.
-		return failed.Status
+	const usual = 80
+	size, err := unix.IoctlGetWinsize(int(w.(*os.File).Fd()), unix.TIOCGWINSZ)
+	if err != nil || size.Col == 0 {
+		return usual
 	}
-	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(permission.Explain(err)), isControl), "; "))
-	code := exitCode(verb, err)
-	if code == exitUnavailable && ctx.Err() != nil {
-		// The command was interrupted, which does not mean that the cluster is unavailable.
-		return exitError
+	return int(size.Col)
+}
+
+// terminal returns w if it is a terminal, else nil.
+func terminal(w io.Writer) io.Writer {
+	if isTerminal(w) {
+		return w
 	}
-	return code
+	return nil
+}
+
+// env returns the environment variables.
+func (p *Program) env() environment { return newEnvironment(p.Environ) }
+
+// warn writes each warning to Stderr.
+func (p *Program) warn(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(p.Stderr, "warning:", warning)
+	}
+}
+
+// offlineLogger returns the logger of the commands that open a node's data themselves.
+func (p *Program) offlineLogger() *slog.Logger {
+	return newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText)
+}
+
+// notifyContext listens for the given signals and returns a child of ctx. When a signal s arrives, the child
+// is canceled if ends(s) returns true. A signal that was ignored at startup, like SIGHUP under nohup, remains
+// ignored. If the signals include SIGPIPE, writing to a closed output returns an error instead of ending the
+// process.
+func (p *Program) notifyContext(
+	ctx context.Context, ends func(os.Signal) bool, wanted ...os.Signal,
+) (context.Context, context.CancelFunc) {
+	ctx, end := context.WithCancel(ctx)
+	if p.Notify == nil {
+		return ctx, end
+	}
+	signals := make(chan os.Signal, len(wanted))
+	for _, s := range wanted {
+		if !signal.Ignored(s) {
+			p.Notify(signals, s)
+		}
+	}
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case s := <-signals:
+				if ends(s) {
+					end()
+				}
+			}
+		}
+	}()
+	return ctx, end
+}
+
+// runner is implemented by every command.
+type runner interface {
+	Run(ctx context.Context, p *Program) error
 }

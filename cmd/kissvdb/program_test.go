@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		os.Exit(runFailing(how))
 	}
 	if os.Getenv(asProgram) != "" {
-		main()
+		Main()
 	}
 	testenv.Main(m, 3)
 }

@@ -9,6 +9,11 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
+const (
+	wantAllTrusted    = "TRUSTED_PROXIES includes every address, so a visitor can evade PUBLIC_RATE with a forged X-Forwarded-For"
+	wantIgnoredPublic = "PUBLIC_RATE and TRUSTED_PROXIES are ignored, because PUBLIC_SQL_SET is not set"
+)
+
 func publicEnviron(changes ...string) []string {
 	return append([]string{"PUBLIC_SQL_SET=site", "API_KEY=secret", "SQLITE_ENABLED=1"}, changes...)
 }
@@ -48,11 +53,11 @@ func TestPublicSettings(t *testing.T) {
 	if ofNode := settingsOf(t, publicEnviron(s.Public.variables()...)); ofNode.Public != s.Public {
 		t.Errorf("dev would pass on %+v", ofNode.Public)
 	}
-	if s = settingsOf(t, publicEnviron("TRUSTED_PROXIES=0.0.0.0/0")); !slices.Contains(s.warnings(), allTrusted) {
+	if s = settingsOf(t, publicEnviron("TRUSTED_PROXIES=0.0.0.0/0")); !slices.Contains(s.warnings(), wantAllTrusted) {
 		t.Errorf("with all addresses trusted, the warnings are %q", s.warnings())
 	}
 	s = settingsOf(t, []string{"TRUSTED_PROXIES=*"})
-	if s.publicConfig() != nil || !slices.Contains(s.warnings(), ignoredPublic) {
+	if s.publicConfig() != nil || !slices.Contains(s.warnings(), wantIgnoredPublic) {
 		t.Errorf("without a set: %+v, with the warnings %q", s.publicConfig(), s.warnings())
 	}
 }

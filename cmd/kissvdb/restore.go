@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -68,7 +67,7 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return usage.Invalid("--data-dir (DATA_DIR)", "is required: the empty folder to restore to")
 	}
 	skipped := map[string]bool{"skipped": true}
-	switch node := newEnvironment(p.Environ)["NODE_ID"]; {
+	switch node := p.env()["NODE_ID"]; {
 	case c.IfNode != "" && node == "":
 		return usage.Invalid("--if-node", "needs NODE_ID")
 	case c.IfNode != "" && node != string(c.IfNode):
@@ -76,8 +75,8 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	}
 	restored, err := offline.Restore(ctx, offline.Config{
 		Dir: string(c.DataDir), Events: c.eventConfig(), ApplyFailpoint: p.ApplyFailpoint,
-		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText), AcceptDifferences: c.AcceptDifferences,
-	}, c.source(c.Source, p), to)
+		Logger: p.offlineLogger(), AcceptDifferences: c.AcceptDifferences,
+	}, c.source(c.Source, p.Stdin), to)
 	switch {
 	case c.IfEmpty && errors.Is(err, offline.ErrNotEmpty):
 		return p.printer(c.Output).Note(skipped, "%s has data: nothing is restored", c.DataDir)

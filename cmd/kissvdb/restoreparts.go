@@ -98,7 +98,7 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 	}
 	err = c.withTemp(p, c.Source, func(cfg offline.Config) error {
 		cfg.AcceptDifferences = c.AcceptDifferences
-		return offline.Read(ctx, cfg, c.source(c.Source, p), to, func(from *offline.Data) error {
+		return offline.Read(ctx, cfg, c.source(c.Source, p.Stdin), to, func(from *offline.Data) error {
 			all.Offset, all.Time, all.Complete = from.Offset, from.Time, from.Complete
 			all.Differences = from.Differences
 			return restore.Run(ctx, from)
@@ -126,7 +126,7 @@ func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
 	switch {
 	case len(c.Only) == 0:
 		return nil, usage.Invalid("--only", "is required with --into: what to copy, such as doc/books,sql/orders")
-	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && newEnvironment(p.Environ)["DATA_DIR"] == "":
+	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && p.env()["DATA_DIR"] == "":
 		return nil, usage.Invalid("--into", "excludes --data-dir, --if-empty, --if-exists and --if-node")
 	}
 	restore := &transfer.Restore{

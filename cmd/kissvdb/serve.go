@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -31,7 +32,6 @@ const (
 	handoverTimeout = time.Second
 	drainTimeout    = 1500 * time.Millisecond
 	stopTimeout     = 4500 * time.Millisecond
-	resolveTimeout  = 3 * time.Second
 )
 
 // resignTimeout is how long a transient node keeps trying to become a non-voter when it stops. A transient
@@ -42,53 +42,54 @@ const resignTimeout = 20 * time.Second
 // fullDiskPause is the time between two attempts to start a node whose disk is too full for that.
 const fullDiskPause = 5 * time.Second
 
-// serveCommand runs a node.
-type serveCommand struct {
+// A Server runs one node and its API.
+type Server struct {
 	Settings
-}
+	Version string
+	Env     environment
+	Stderr  io.Writer // receives the log
 
-// Help returns the long text of --help.
-func (*serveCommand) Help() string {
-	return "Example:\n\n  kissvdb serve --data-dir data --sqlite-enabled"
+	// NotifyContext returns a child of ctx that is canceled when ends returns true for one of the wanted signals.
+	NotifyContext func(ctx context.Context, ends func(os.Signal) bool, wanted ...os.Signal) (context.Context, context.CancelFunc)
+
+	// Builders and MemoryLimit are the results of tuning.Start. Their zero values select the node's defaults.
+	Builders    int
+	MemoryLimit func() uint64
+
+	// ApplyFailpoint, if not nil, lets a test inject an error when the node applies a log entry.
+	ApplyFailpoint func(entry []byte) error
 }
 
 // Run runs the node until ctx ends or the node fails. If the node's data is damaged, Run restarts the node,
 // which then copies the data from the other nodes. If the disk is too full to start the node, Run keeps trying.
-func (c *serveCommand) Run(ctx context.Context, p *Program) error {
-	var builders int
-	var memoryLimit func() uint64
-	if p.Tune != nil {
-		builders, memoryLimit = p.Tune(ctx)
-	}
-	if err := c.checkReachable(ctx); err != nil {
+func (s *Server) Run(ctx context.Context) error {
+	if err := s.checkReachable(ctx); err != nil {
 		return err
 	}
-	base := newLogger(p.Stderr, c.Logs, c.LogFormat)
-	log := c.logger(base)
+	base := newLogger(s.Stderr, s.Logs, s.LogFormat)
+	log := programLogger(base, s.NodeID)
 	// Libraries that use the standard log package write to this logger too.
 	slog.SetDefault(log)
-	for _, warning := range newEnvironment(p.Environ).warnings() {
+	for _, warning := range s.Env.warnings() {
 		log.Warn(warning)
 	}
-	pair, err := c.apiKeyPair(log)
+	pair, err := s.apiKeyPair(log)
 	if err != nil {
 		return err
 	}
-	peerPair, err := c.peerKeyPair(log)
+	peerPair, err := s.peerKeyPair(log)
 	if err != nil {
 		return err
 	}
-	manager := systemd.New(newEnvironment(p.Environ), log)
-	ctx, end := p.notifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
+	manager := systemd.New(s.Env, log)
+	ctx, end := s.NotifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
 	defer end()
-	ctx, stopped := followDev(ctx, newEnvironment(p.Environ)[devRecordVariable], string(c.DataDir))
-	defer stopped()
 	go manager.Watch(ctx)
-	if !c.awaitOwnNames(ctx, log, net.Listen) {
+	if !s.awaitOwnNames(ctx, log, net.Listen) {
 		return nil
 	}
 	files := shareFiles(fileLimit())
-	cfg := c.nodeConfig(base, builders, files)
+	cfg := s.nodeConfig(base, files)
 	if peerPair != nil {
 		cfg.Credentials = peerPair.Current
 	}
@@ -98,14 +99,14 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 		log.Warn("the limit of open files is low: "+raiseLimitHint,
 			"limit", files.limit, "connections_of_clients", files.clients)
 	}
-	tracer, flush := otlp.Open(c.otlpConfig(), log)
+	tracer, flush := otlp.Open(s.otlpConfig(), log)
 	defer flush()
-	cfg.Tracer, cfg.ApplyFailpoint, cfg.MemoryLimit = tracer, p.ApplyFailpoint, memoryLimit
+	cfg.Tracer, cfg.ApplyFailpoint, cfg.MemoryLimit = tracer, s.ApplyFailpoint, s.MemoryLimit
 	for {
-		apiCfg := c.apiConfig(base, pair, peerPair, files)
-		apiCfg.EmbedDisabled = newEnvironment(p.Environ).whyIgnored("EMBED_URL")
+		apiCfg := s.apiConfig(base, pair, peerPair, files)
+		apiCfg.EmbedDisabled = s.Env.whyIgnored("EMBED_URL")
 		apiCfg.Tracer = tracer
-		restart, err := c.serve(ctx, cfg, apiCfg, pair, manager)
+		restart, err := s.serve(ctx, cfg, apiCfg, pair, manager)
 		if !restart {
 			return err
 		}
@@ -153,16 +154,16 @@ func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 
 // serve opens the node and serves the API until ctx ends or an error occurs. restart is true if opening the
 // node again can overcome that error.
-func (c *serveCommand) serve(
+func (s *Server) serve(
 	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keypair.Pair, manager *systemd.Notifier,
 ) (restart bool, err error) {
-	log := c.logger(cfg.Logger)
-	listener, err := c.listen(ctx)
+	log := programLogger(cfg.Logger, s.NodeID)
+	listener, err := s.listen(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer listener.Close()
-	c.logWarnings(log)
+	s.logWarnings(log)
 	manager.Starting()
 	n, err := openNode(ctx, cfg)
 	if err != nil {
@@ -171,9 +172,9 @@ func (c *serveCommand) serve(
 	server := api.New(apiCfg, n)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(withTLS(listener, pair)) }()
-	c.logStart(log)
-	manager.Serving(strings.Join(c.advertised(), ","), n.Health.Live)
-	handover, drain := handoverTimeout, time.Duration(c.DrainSecs)*time.Second
+	s.logStart(log)
+	manager.Serving(strings.Join(s.advertised(), ","), n.Health.Live)
+	handover, drain := handoverTimeout, time.Duration(s.DrainSecs)*time.Second
 	select {
 	case <-ctx.Done():
 		log.Info("stopping", "drain", drain)
@@ -272,12 +273,12 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 // awaitOwnNames waits until the host names on which this node listens resolve to this machine, because a
 // container's DNS name is often published only after the container has started. A node that runs without
 // peers does not wait. awaitOwnNames returns false if ctx ends first.
-func (c *serveCommand) awaitOwnNames(
+func (s *Server) awaitOwnNames(
 	ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error),
 ) bool {
-	peerHost, _ := cmp.Or(c.ClusterBind, c.ClusterAddr).split()
-	for _, host := range []string{string(c.Bind), peerHost} {
-		for tries := 0; c.clustered() && net.ParseIP(host) == nil; tries++ {
+	peerHost, _ := cmp.Or(s.ClusterBind, s.ClusterAddr).split()
+	for _, host := range []string{string(s.Bind), peerHost} {
+		for tries := 0; s.clustered() && net.ParseIP(host) == nil; tries++ {
 			listener, err := listen("tcp", net.JoinHostPort(host, "0"))
 			if err == nil {
 				listener.Close()
@@ -303,14 +304,14 @@ func (c *serveCommand) awaitOwnNames(
 
 // listen opens the port of the API. A host that cannot be resolved is a usage error; a
 // port that is in use is not.
-func (c *serveCommand) listen(ctx context.Context) (net.Listener, error) {
+func (s *Server) listen(ctx context.Context) (net.Listener, error) {
 	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	if _, err := net.DefaultResolver.LookupHost(resolving, string(c.Bind)); err != nil {
+	if _, err := net.DefaultResolver.LookupHost(resolving, string(s.Bind)); err != nil {
 		return nil, usage.Invalid("BIND_ADDR (--bind)", err.Error())
 	}
 	var config net.ListenConfig
-	listener, err := config.Listen(ctx, "tcp", net.JoinHostPort(string(c.Bind), strconv.FormatInt(c.Port, 10)))
+	listener, err := config.Listen(ctx, "tcp", net.JoinHostPort(string(s.Bind), strconv.FormatInt(s.Port, 10)))
 	if err != nil {
 		return nil, fmt.Errorf("BIND_ADDR (--bind) and port of the API: %w", err)
 	}
@@ -318,11 +319,11 @@ func (c *serveCommand) listen(ctx context.Context) (net.Listener, error) {
 }
 
 // apiKeyPair loads the TLS key pair of the API. It returns nil if none is configured.
-func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
-	if c.TLSCert == "" {
+func (s *Server) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
+	if s.TLSCert == "" {
 		return nil, nil
 	}
-	pair, err := keypair.Open(log, nil, string(c.TLSCert), string(c.TLSKey))
+	pair, err := keypair.Open(log, nil, string(s.TLSCert), string(s.TLSKey))
 	if err != nil {
 		return nil, unusableFile("TLS_CERT, TLS_KEY", err)
 	}
@@ -330,61 +331,57 @@ func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 }
 
 // peerKeyPair loads the TLS key pair of the peer port. It returns nil if none is configured.
-func (c *serveCommand) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
-	if c.ClusterTLSCert == "" {
+func (s *Server) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
+	if s.ClusterTLSCert == "" {
 		return nil, nil
 	}
-	check := func(credentials node.Credentials) error { return credentials.Check(string(c.NodeID)) }
-	pair, err := keypair.Open(log, check, string(c.ClusterTLSCert), string(c.ClusterTLSKey), string(c.ClusterTLSCA))
+	check := func(credentials node.Credentials) error { return credentials.Check(string(s.NodeID)) }
+	pair, err := keypair.Open(log, check, string(s.ClusterTLSCert), string(s.ClusterTLSKey), string(s.ClusterTLSCA))
 	if err != nil {
 		return nil, unusableFile(peerTLS, err)
 	}
 	return pair, nil
 }
 
-// advertised returns the URLs at which clients reach this node.
-func (c *serveCommand) advertised() []string {
-	if len(c.AdvertiseURL) > 0 {
-		return c.AdvertiseURL
-	}
-	host := string(c.Bind)
-	if isUnspecified(host) {
-		if name, err := os.Hostname(); err == nil {
-			host = name
-		}
-	}
-	return []string{scheme(c.TLSCert != "") + "://" + net.JoinHostPort(host, strconv.FormatInt(c.Port, 10))}
-}
-
 // logWarnings warns about settings that are convenient for tests but dangerous in
 // production.
-func (c *serveCommand) logWarnings(log *slog.Logger) {
-	if !isLoopback(string(c.Bind)) {
-		log.Warn("the API is reachable from other machines: put it behind a proxy", "bind", c.Bind)
+func (s *Server) logWarnings(log *slog.Logger) {
+	if !isLoopback(string(s.Bind)) {
+		log.Warn("the API is reachable from other machines: put it behind a proxy", "bind", s.Bind)
 	}
-	if !c.keyed() {
+	if !s.keyed() {
 		log.Warn("the API requires no key: set RUSTKISS_API_KEY")
 	}
-	if c.InsecurePeers {
+	if s.InsecurePeers {
 		log.Warn("the connections between nodes are neither encrypted nor authenticated: use a trusted network")
 	}
-	if c.DataDir == "" {
+	if s.DataDir == "" {
 		log.Warn("all data is in memory and will be lost when the node stops: set DATA_DIR")
 	}
-	for _, warn := range c.warnings() {
+	for _, warn := range s.warnings() {
 		log.Warn(warn)
 	}
 }
 
 // logStart logs the node's URL, data directory, access mode and version.
-func (c *serveCommand) logStart(log *slog.Logger) {
+func (s *Server) logStart(log *slog.Logger) {
 	access := "open"
-	if c.keyed() {
+	if s.keyed() {
 		access = "key"
 	}
-	data := string(c.DataDir)
+	data := string(s.DataDir)
 	if data == "" {
 		data = "memory"
 	}
-	log.Info("serving", "url", strings.Join(c.advertised(), ","), "data", data, "access", access, "version", version)
+	log.Info("serving", "url", strings.Join(s.advertised(), ","), "data", data, "access", access, "version", s.Version)
+}
+
+// hasTerminal reports whether this process has a controlling terminal.
+func hasTerminal() bool {
+	terminal, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	terminal.Close()
+	return true
 }

@@ -94,19 +94,6 @@ type Storage struct {
 	WALRetentionSegments int64 `env:"WAL_RETENTION_SEGMENTS" placeholder:"8" max:"1000000" group:"Storage:" help:"Segments of the event log to keep. Streams can resume within them. If unset, up to 8 segments within an eighth of the disk, and fewer if it is almost full."`
 }
 
-// Target holds the flags with which a command connects to the local node. They reuse the node's own
-// settings, so a command finds a node that runs with the same environment.
-type Target struct {
-	Endpoint
-	TLSCA Path `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"HTTP API:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
-}
-
-// Cluster holds the flags with which a command connects to a cluster.
-type Cluster struct {
-	Endpoints Endpoints `env:"KISSVDB_ENDPOINTS" placeholder:"URL,..." group:"HTTP API:" help:"Nodes of the cluster; one is enough. Unset is the node on this machine, with the same settings."`
-	Target
-}
-
 // Endpoint is the part of Settings that commands need to connect to a node.
 type Endpoint struct {
 	Port       int64  `env:"PORT_RUST_KISS_VDB,PORT" default:"9917" max:"65535" group:"HTTP API:" help:"Port of the API."`

@@ -72,7 +72,11 @@ func TestNumbersOutOfRange(t *testing.T) {
 			return
 		}
 		numbers++
-		low, high, err := bounds(flag.Tag)
+		high, err := flag.Tag.GetInt("max")
+		low := int64(1)
+		if err == nil && flag.Tag.Has("min") {
+			low, err = flag.Tag.GetInt("min")
+		}
 		if err != nil {
 			t.Fatalf("--%s: %v", flag.Name, err)
 		}
@@ -246,10 +250,9 @@ func TestPrecedence(t *testing.T) {
 }
 
 func TestDocstoreSetting(t *testing.T) {
-	for text, want := range map[string]bool{"": false, "1": false, "0": true, "off": true} {
-		serve := serveCommand{Settings: settingsOf(t, []string{"DOCSTORE_ENABLED=" + text})}
-		if got := serve.apiConfig(nil, nil, nil, fileShares{}).DisableDocs; got != want {
-			t.Errorf("DOCSTORE_ENABLED=%s: DisableDocs is %v", text, got)
+	for text, want := range map[string]bool{"": true, "1": true, "0": false, "off": false} {
+		if got := settingsOf(t, []string{"DOCSTORE_ENABLED=" + text}).DocstoreEnabled; got != want {
+			t.Errorf("DOCSTORE_ENABLED=%s: got %v", text, got)
 		}
 	}
 }
@@ -268,7 +271,7 @@ func TestValues(t *testing.T) {
 	if want := (Origins{"https://a.example", "http://localhost:3000", "*"}); !reflect.DeepEqual(s.CORSAllowedOrigins, want) {
 		t.Errorf("origins %q, want %q", s.CORSAllowedOrigins, want)
 	}
-	if want := (Peers{{"n1", "127.0.0.1:7001"}, {"n2", "127.0.0.1:7002"}}); !reflect.DeepEqual(s.Peers, want) {
+	if want := (Peers{{ID: "n1", Address: "127.0.0.1:7001"}, {ID: "n2", Address: "127.0.0.1:7002"}}); !reflect.DeepEqual(s.Peers, want) {
 		t.Errorf("peers %v, want %v", s.Peers, want)
 	}
 	if s.ClusterAddr != "127.0.0.1:7002" {
@@ -325,7 +328,7 @@ func TestSettingWarnings(t *testing.T) {
 		if doubts := s.warnings(); len(doubts) != 1 || !strings.Contains(doubts[0], name) {
 			t.Errorf("%s: %q", pair, doubts)
 		}
-		if least := s.eventConfig().SegmentBytes; least < minSegment {
+		if least := s.eventConfig().SegmentBytes; least < 1<<10 {
 			t.Errorf("%s: segments of %d bytes", pair, least)
 		}
 	}

@@ -3,11 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"log/slog"
-	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/alecthomas/kong"
 
@@ -46,9 +42,7 @@ type setting struct {
 
 // Run prints each setting with its value and source.
 func (c *configCommand) Run(_ context.Context, p *Program) error {
-	for _, warning := range slices.Concat(c.warnings(), newEnvironment(p.Environ).warnings()) {
-		fmt.Fprintf(p.Stderr, "warning: %s\n", warning)
-	}
+	p.warn(slices.Concat(c.warnings(), p.env().warnings()))
 	out := p.printer(c.Output)
 	rows := out.Rows("SETTING", "VALUE", "SOURCE")
 	for _, flag := range c.parsed.Selected().Flags {
@@ -59,7 +53,7 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 		s := setting{
 			Flag:   "--" + flag.Name,
 			Value:  c.effective(flag),
-			Source: c.source(flag, newEnvironment(p.Environ)),
+			Source: c.source(flag, p.env()),
 		}
 		if len(flag.Envs) > 0 {
 			s.Variable = flag.Envs[0]
@@ -94,43 +88,4 @@ func (c *configCommand) source(flag *kong.Flag, env environment) string {
 		return "CLUSTER_PEERS"
 	}
 	return source
-}
-
-// effective returns the value that a node would use for flag, including defaults that are derived from
-// other settings.
-func (c *configCommand) effective(flag *kong.Flag) string {
-	if !flag.Target.IsZero() || flag.IsBool() || flag.HasDefault {
-		return display(flag.Target)
-	}
-	switch flag.Name {
-	case "advertise-url":
-		return strings.Join((&serveCommand{Settings: c.Settings}).advertised(), ",")
-	case "oidc-rate":
-		return defaultOIDCRate
-	case "wal-retention-segments":
-		return fmt.Sprint(retentionSegments)
-	case "sqlite-db-path":
-		if c.DataDir != "" {
-			return strings.Replace(flag.PlaceHolder, "DATA_DIR", string(c.DataDir), 1)
-		}
-	}
-	return ""
-}
-
-// display formats value as it would be written in an environment variable.
-func display(value reflect.Value) string {
-	switch value := value.Interface().(type) {
-	case LogLevel:
-		return logLevels[slog.Level(value)]
-	case Peer:
-		return string(value.ID) + "=" + string(value.Address)
-	}
-	if value.Kind() != reflect.Slice {
-		return fmt.Sprint(value.Interface())
-	}
-	var parts []string
-	for i := range value.Len() {
-		parts = append(parts, display(value.Index(i)))
-	}
-	return strings.Join(parts, ",")
 }

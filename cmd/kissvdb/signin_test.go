@@ -8,6 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 )
 
+const wantIgnoredSignIn = "OIDC_ISSUER, OIDC_AUDIENCE, OIDC_JWKS_URL and OIDC_RATE are ignored, because OIDC_SQL_SET is not set"
+
 func signInEnviron(changes ...string) []string {
 	return append([]string{
 		"OIDC_SQL_SET=app", "OIDC_ISSUER=https://localhost/", "OIDC_AUDIENCE=shop", "API_KEY=secret", "SQLITE_ENABLED=1",
@@ -52,7 +54,7 @@ func TestSignInSettings(t *testing.T) {
 		t.Errorf("dev would pass on %+v", ofNode.SignIn)
 	}
 	s = settingsOf(t, []string{"OIDC_ISSUER=of another program", "OIDC_RATE=fast"})
-	if s.signInConfig() != nil || !slices.Contains(s.warnings(), ignoredSignIn) {
+	if s.signInConfig() != nil || !slices.Contains(s.warnings(), wantIgnoredSignIn) {
 		t.Errorf("without a set: %+v, with the warnings %q", s.signInConfig(), s.warnings())
 	}
 }

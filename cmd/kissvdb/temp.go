@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,15 +42,14 @@ type Scratch struct {
 // withTemp creates a temporary directory and passes it to the callback as Config.Dir. It removes the
 // directory when the callback returns.
 func (s *Scratch) withTemp(p *Program, source BackupTarget, read func(offline.Config) error) error {
-	temp, err := s.createTemp(newEnvironment(p.Environ), source)
+	temp, err := s.createTemp(p.env(), source)
 	if err != nil {
 		return err
 	}
 	if p.Economize != nil {
 		p.Economize()
 	}
-	log := newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText)
-	err = read(offline.Config{Dir: temp, Logger: log, ApplyFailpoint: p.ApplyFailpoint})
+	err = read(offline.Config{Dir: temp, Logger: p.offlineLogger(), ApplyFailpoint: p.ApplyFailpoint})
 	return p.askForCluster(errors.Join(err, os.RemoveAll(temp)))
 }
 

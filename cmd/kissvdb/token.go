@@ -8,7 +8,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/alecthomas/kong"
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kissvdb/kissvdb/api/access"
@@ -39,15 +38,6 @@ type tokenCommand struct {
 
 	Audience string `env:"TOKEN_AUDIENCE" placeholder:"NAME" help:"Limits the token to clusters with this TOKEN_AUDIENCE, or with none."`
 }
-
-// Pattern names what a token gives access to.
-type Pattern string
-
-func parsePattern(text string, _ *kong.Tag) (Pattern, error) {
-	return Pattern(text), access.CheckPattern(text)
-}
-
-func parseRule(text string, _ *kong.Tag) (access.Rule, error) { return access.ParseRule(text) }
 
 // Help returns the long text of --help.
 func (*tokenCommand) Help() string {
@@ -95,9 +85,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 		return err
 	}
 	for _, rule := range c.Rule {
-		for _, warning := range ruleWarnings(rule) {
-			fmt.Fprintf(p.Stderr, "warning: %s\n", warning)
-		}
+		p.warn(ruleWarnings(rule))
 	}
 	if len(token) > maxProxiedToken {
 		fmt.Fprintf(p.Stderr, "warning: the token has %d bytes, and proxies such as nginx refuse headers above 8 KB\n",
@@ -149,12 +137,6 @@ func (c *tokenCommand) withStatements(claim access.SQLClaim) (access.SQLClaim, e
 		return claim, usage.Invalid("--statement", err.Error())
 	}
 	return claim, nil
-}
-
-// shortKey returns the error text for a key that is too short to sign tokens.
-func shortKey(key Secret) string {
-	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token",
-		len(key), access.MinKey)
 }
 
 func texts(patterns []Pattern) (list []string) {

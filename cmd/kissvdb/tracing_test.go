@@ -23,12 +23,4 @@ func TestCollectorSettings(t *testing.T) {
 	if got := settingsOf(t, []string{traces + "http://a"}, "--otlp-endpoint", "http://b").OTLPEndpoint; got != "http://b/v1/traces" {
 		t.Errorf("the flag: %s", got)
 	}
-	if got, err := parseHeaders("a=1, authorization=Basic%20x=", nil); err != nil || got["a"] != "1" || got["authorization"] != "Basic x=" || got.String() != "a,authorization" {
-		t.Errorf("%v, %v", got, err)
-	}
-	for _, wrong := range []string{"secret", "=secret", "a b=secret", "a=%secret", "a=1,,b=secret", "a=%0asecret"} {
-		if _, err := parseHeaders(wrong, nil); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v", wrong, err)
-		}
-	}
 }

@@ -4,19 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
-
-// transferRetryTimeout is how long an import or export retries when the cluster is not
-// available.
-const transferRetryTimeout = time.Minute
 
 // exportCommand writes data of a running cluster to a file that other programs read.
 type exportCommand struct {
@@ -37,7 +31,7 @@ func (*exportCommand) Help() string {
 
 // Run exports the data. If the output is a file, it also prints how many rows were written.
 func (c *exportCommand) Run(ctx context.Context, p *Program) error {
-	if err := useWritableTemp(newEnvironment(p.Environ)); err != nil {
+	if err := useWritableTemp(p.env()); err != nil {
 		return err
 	}
 	node, err := c.newClient(transferRetryTimeout)
@@ -148,7 +142,7 @@ func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
 
 // importFile fails if any row was rejected.
 func (c *importCommand) importFile(ctx context.Context, p *Program) error {
-	if err := useWritableTemp(newEnvironment(p.Environ)); err != nil {
+	if err := useWritableTemp(p.env()); err != nil {
 		return err
 	}
 	node, err := c.newClient(transferRetryTimeout)
@@ -196,12 +190,4 @@ func unit(where string) string {
 		return "statement"
 	}
 	return "row"
-}
-
-// terminal returns w if it is a terminal, else nil.
-func terminal(w io.Writer) io.Writer {
-	if isTerminal(w) {
-		return w
-	}
-	return nil
 }

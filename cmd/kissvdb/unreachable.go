@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -51,3 +52,43 @@ func failedToConnect(failed *url.Error) bool {
 	cause, ok := errors.AsType[*net.OpError](failed)
 	return ok && cause.Op == "dial"
 }
+
+// checkAnyNodeAnswers probes the nodes at urls concurrently, and returns an error if none of them answers.
+// This lets a command fail at once, whereas the client would keep retrying.
+func checkAnyNodeAnswers(ctx context.Context, cluster *client.Client, urls []string) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	probes := make(chan error, len(urls))
+	for _, node := range urls {
+		go func() {
+			_, err := cluster.At(node).Live(ctx)
+			probes <- err
+		}()
+	}
+	var failed *url.Error
+	for range urls {
+		if err := <-probes; !errors.As(err, &failed) {
+			// A node has answered. If it answered with an error, the command deals with that itself.
+			return nil
+		}
+	}
+	if failed.Timeout() || failedToConnect(failed) {
+		return &unreachableError{urls, failed}
+	}
+	// The port is open, but the request failed, for example because the certificate is not trusted.
+	return errors.New(failed.Err.Error())
+}
+
+// unreachableError means that no node answers.
+type unreachableError struct {
+	urls  []string
+	cause *url.Error
+}
+
+// Error implements error.
+func (e *unreachableError) Error() string {
+	return fmt.Sprintf("no node answers at %s: %v; %s", strings.Join(e.urls, ", "), e.cause.Err, startOrName)
+}
+
+// Unwrap returns the cause.
+func (e *unreachableError) Unwrap() error { return e.cause }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"syscall"
 
 	"github.com/alecthomas/kong"
@@ -79,6 +78,6 @@ func (c *vacuumCommand) offline(ctx context.Context, p *Program) (reclaimed int6
 	return offline.Vacuum(ctx, offline.Config{
 		Dir:    string(c.DataDir),
 		Events: c.eventConfig(),
-		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
+		Logger: p.offlineLogger(),
 	}, string(c.Collection))
 }

@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
-
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // These are the types of settings. Each has a function, listed in decoders, that parses the text of a flag
@@ -273,8 +271,6 @@ func parseEndpoints(text string, tag *kong.Tag) (Endpoints, error) {
 	return Endpoints(urls), err
 }
 
-func parseFormat(text string, _ *kong.Tag) (results.Format, error) { return results.ParseFormat(text) }
-
 // longUnit matches a number of days or weeks in a duration.
 var longUnit = regexp.MustCompile(`[\d.]+[dw]`)
 
@@ -425,6 +421,7 @@ func quoteValue(text string) string {
 	return strconv.Quote(text)
 }
 
+// isControl reports whether r is a control character of ASCII.
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
 // isHostName reports whether text is a valid host name. It rejects a name whose last label is a number,
@@ -443,6 +440,7 @@ func isHostName(text string) bool {
 		strings.ContainsFunc(last, func(r rune) bool { return r < '0' || r > '9' })
 }
 
+// isNameByte reports whether r may occur in the name of a node or a collection.
 func isNameByte(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' || r == '.' || r == '-'
 }

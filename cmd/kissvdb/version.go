@@ -33,15 +33,15 @@ var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})$`)
 // describeSource returns " COMMIT TIME" for the commit that the program was built from. It returns "" if
 // the commit is unknown, as after "go install" of a release tag.
 func describeSource(info *debug.BuildInfo) string {
-	settings := map[string]string{}
+	build := map[string]string{}
 	for _, setting := range info.Settings {
-		settings[setting.Key] = setting.Value
+		build[setting.Key] = setting.Value
 	}
-	if commit := settings["vcs.revision"]; commit != "" {
-		if settings["vcs.modified"] == "true" {
+	if commit := build["vcs.revision"]; commit != "" {
+		if build["vcs.modified"] == "true" {
 			commit += "+dirty"
 		}
-		return " " + commit + " " + settings["vcs.time"]
+		return " " + commit + " " + build["vcs.time"]
 	}
 	if found := pseudoVersion.FindStringSubmatch(info.Main.Version); found != nil {
 		if at, err := time.Parse("20060102150405", found[1]); err == nil {

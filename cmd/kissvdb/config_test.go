@@ -1,0 +1,12 @@
+package main
+
+import "testing"
+
+func TestDocstoreConfig(t *testing.T) {
+	for _, enabled := range []bool{false, true} {
+		s := Server{Settings: Settings{DocstoreEnabled: enabled}}
+		if disabled := s.apiConfig(nil, nil, nil, fileShares{}).DisableDocs; disabled == enabled {
+			t.Errorf("DocstoreEnabled and DisableDocs are both %v", enabled)
+		}
+	}
+}

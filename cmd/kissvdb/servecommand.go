@@ -1,0 +1,27 @@
+package main
+
+import "context"
+
+// serveCommand runs a node.
+type serveCommand struct {
+	Settings
+}
+
+// Help returns the long text of --help.
+func (*serveCommand) Help() string {
+	return "Example:\n\n  kissvdb serve --data-dir data --sqlite-enabled"
+}
+
+// Run runs the node until ctx ends, the node fails, or the "kissvdb dev" to which it belongs stops.
+func (c *serveCommand) Run(ctx context.Context, p *Program) error {
+	s := &Server{
+		Settings: c.Settings, Version: version, Env: p.env(), Stderr: p.Stderr,
+		NotifyContext: p.notifyContext, ApplyFailpoint: p.ApplyFailpoint,
+	}
+	if p.Tune != nil {
+		s.Builders, s.MemoryLimit = p.Tune(ctx)
+	}
+	ctx, stopped := followDev(ctx, s.Env[devRecordVariable], string(c.DataDir))
+	defer stopped()
+	return s.Run(ctx)
+}
