@@ -76,7 +76,7 @@ func unknownCommand(parent *kong.Node, word string) error {
 			nearest = append(nearest, name)
 		}
 	}
-	reason := "unknown command " + quoteValue(word)
+	reason := "unknown command " + Quote(word)
 	if nearest == nil {
 		return &usage.Error{Reason: reason + "; see " + parent.FullPath() + " --help"}
 	}

@@ -21,33 +21,33 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// backupCommand groups the subcommands for backups. The default subcommand takes a backup.
-type backupCommand struct {
-	Create createBackup `cmd:"" default:"withargs" help:"Save all data of the running cluster. This is the default."`
-	List   listBackups  `cmd:"" help:"List the backups in a folder."`
-	Log    listChanges  `cmd:"" help:"List the changes in a continuous backup, to find the moment before a mistake."`
-	Verify verifyBackup `cmd:"" help:"Read backups in full and compare their checksums."`
-	Prune  pruneBackups `cmd:"" help:"Remove old backups from a folder."`
-	Keygen createKey    `cmd:"" help:"Make a key file, with which backups are encrypted."`
+// backupCommands groups the subcommands for backups. The default subcommand takes a backup.
+type backupCommands struct {
+	Create CreateBackup `cmd:"" default:"withargs" help:"Save all data of the running cluster. This is the default."`
+	List   ListBackups  `cmd:"" help:"List the backups in a folder."`
+	Log    ListChanges  `cmd:"" help:"List the changes in a continuous backup, to find the moment before a mistake."`
+	Verify VerifyBackup `cmd:"" help:"Read backups in full and compare their checksums."`
+	Prune  PruneBackups `cmd:"" help:"Remove old backups from a folder."`
+	Keygen CreateKey    `cmd:"" help:"Make a key file, with which backups are encrypted."`
 }
 
 // Help returns the long text of --help.
-func (*backupCommand) Help() string {
+func (*backupCommands) Help() string {
 	return "Examples:\n\n" +
 		"  kissvdb backup monday.backup\n" +
 		"  kissvdb backup /mnt/backups/\n" +
 		"  kissvdb backup list /mnt/backups/"
 }
 
-// createBackup saves all data of a running cluster.
-type createBackup struct {
+// CreateBackup saves all data of a running cluster.
+type CreateBackup struct {
 	Cluster
 	Backups
 	To BackupTarget `arg:"" name:"target" help:"File to write, - for standard output, or a place for many backups: s3://BUCKET/PREFIX or a folder, whose name ends in a slash if it is new."`
 }
 
 // Help returns the long text of --help.
-func (*createBackup) Help() string {
+func (*CreateBackup) Help() string {
 	return "Asks the node on this machine. The cluster continues to work meanwhile. " +
 		"Backups in a folder or bucket share what did not change between them. " +
 		"Credentials for a bucket come from the AWS_ variables, a profile, or the role of the pod, " +
@@ -58,7 +58,7 @@ func (*createBackup) Help() string {
 }
 
 // Run downloads a backup from the cluster and saves it to the target.
-func (c *createBackup) Run(ctx context.Context, p *Program) error {
+func (c *CreateBackup) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(-1)
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (c *createBackup) Run(ctx context.Context, p *Program) error {
 	if len(c.Endpoints) == 1 {
 		node = node.At(c.Endpoints[0])
 	}
-	to := c.target(c.To)
+	to := c.Archive(c.To)
 	if c.To != "-" && to.IsRepository() {
 		return addBackup(ctx, to, p.Stdout, node)
 	}
@@ -159,21 +159,21 @@ func (f *transferReader) Close() error { return errors.Join(f.ReadCloser.Close()
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// listBackups prints the backups in a directory or bucket.
-type listBackups struct {
+// ListBackups prints the backups in a directory or bucket.
+type ListBackups struct {
 	Backups
 	From   BackupTarget   `arg:"" name:"target" help:"Folder or bucket of backups."`
 	Output results.Format `short:"o" default:"table" help:"How to print them."`
 }
 
 // Help returns the long text of --help.
-func (*listBackups) Help() string {
+func (*ListBackups) Help() string {
 	return "Example:\n\n  kissvdb backup list /mnt/backups/"
 }
 
 // Run prints one row for each backup.
-func (c *listBackups) Run(ctx context.Context, p *Program) error {
-	repository, err := archive.Open(ctx, c.target(c.From))
+func (c *ListBackups) Run(ctx context.Context, p *Program) error {
+	repository, err := archive.Open(ctx, c.Archive(c.From))
 	if err != nil {
 		return err
 	}
@@ -194,8 +194,8 @@ func (c *listBackups) Run(ctx context.Context, p *Program) error {
 	return rows.Close()
 }
 
-// verifyBackup checks the integrity of a backup file, or of all backups in a directory or bucket.
-type verifyBackup struct {
+// VerifyBackup checks the integrity of a backup file, or of all backups in a directory or bucket.
+type VerifyBackup struct {
 	Backups
 	From BackupTarget `arg:"" name:"target" help:"File, folder or bucket, or - for standard input."`
 
@@ -206,14 +206,14 @@ type verifyBackup struct {
 }
 
 // Help returns the long text of --help.
-func (*verifyBackup) Help() string {
+func (*VerifyBackup) Help() string {
 	return "Changes nothing without --repair. --to, --cluster and --temp are for --replay. Examples:\n\n" +
 		"  kissvdb backup verify /mnt/backups/\n" +
 		"  kissvdb backup verify /mnt/backups/ --replay"
 }
 
 // Run verifies the backups. With --repair, it first removes the damaged files.
-func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
+func (c *VerifyBackup) Run(ctx context.Context, p *Program) error {
 	to, err := c.Moment.parse()
 	if err != nil {
 		return err
@@ -221,7 +221,7 @@ func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
 	if !c.Replay && (c.Moment != Moment{} || c.Temp != "") {
 		return usage.Invalid("--replay", "is required with --to, --cluster and --temp")
 	}
-	from := c.source(c.From, p.Stdin)
+	from := c.ArchiveOrStdin(c.From, p.Stdin)
 	if c.Repair {
 		if !from.IsRepository() {
 			return usage.Invalid("--repair", "is for a folder or bucket of backups")
@@ -287,8 +287,8 @@ func verifyRepository(ctx context.Context, p *Program, from archive.Target) erro
 	return cmp.Or(damage, err)
 }
 
-// pruneBackups removes old backups from a repository.
-type pruneBackups struct {
+// PruneBackups removes old backups from a repository.
+type PruneBackups struct {
 	Backups
 	From     BackupTarget `arg:"" name:"target" help:"Folder or bucket of backups."`
 	Keep     int          `default:"7" help:"Keep so many of the newest backups of each cluster."`
@@ -301,12 +301,12 @@ type pruneBackups struct {
 const maxKeepDays = 365_000
 
 // Help returns the long text of --help.
-func (*pruneBackups) Help() string {
+func (*PruneBackups) Help() string {
 	return "Example:\n\n  kissvdb backup prune /mnt/backups/ --keep 7"
 }
 
 // Run removes the backups that fall outside the retention limits.
-func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
+func (c *PruneBackups) Run(ctx context.Context, p *Program) error {
 	if c.Keep < 0 || c.Keep == 0 && c.Cluster == "" || c.KeepDays < 0 {
 		return usage.Invalid("--keep, --keep-days",
 			"--keep must be at least 1, or 0 with --cluster, and --keep-days must not be negative")
@@ -315,7 +315,7 @@ func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	if c.KeepDays > 0 {
 		keep.Since = time.Now().AddDate(0, 0, -min(c.KeepDays, maxKeepDays))
 	}
-	removed, freed, err := archive.Prune(ctx, c.target(c.From), keep)
+	removed, freed, err := archive.Prune(ctx, c.Archive(c.From), keep)
 	if err != nil {
 		return err
 	}
@@ -324,13 +324,13 @@ func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// createKey creates a key file.
-type createKey struct {
+// CreateKey creates a key file.
+type CreateKey struct {
 	File Path `arg:"" help:"File to write."`
 }
 
 // Help returns the long text of --help.
-func (*createKey) Help() string {
+func (*CreateKey) Help() string {
 	return "Without this file, nobody can read the backups: keep a copy of it elsewhere. " +
 		"A file that has only the public key, which is printed, is enough to write backups. Example:\n\n" +
 		"  kissvdb backup keygen backup.key\n" +
@@ -338,7 +338,7 @@ func (*createKey) Help() string {
 }
 
 // Run writes a new key file and prints its public key.
-func (c *createKey) Run(_ context.Context, p *Program) error {
+func (c *CreateKey) Run(_ context.Context, p *Program) error {
 	text, public, err := archive.NewKey()
 	if err != nil {
 		return err

@@ -21,8 +21,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// listChanges prints the changes in a continuous backup.
-type listChanges struct {
+// ListChanges prints the changes in a continuous backup.
+type ListChanges struct {
 	Backups
 	Source BackupTarget `arg:"" help:"Folder or bucket of a continuous backup."`
 	Prefix string       `arg:"" optional:"" help:"Only keys that begin with this."`
@@ -41,7 +41,7 @@ type listChanges struct {
 }
 
 // Help returns the long text of --help.
-func (*listChanges) Help() string {
+func (*ListChanges) Help() string {
 	return "Each line has the offset and time of a change, " +
 		"and the --to with which kissvdb restore gets the data as it was just before. Examples:\n\n" +
 		"  kissvdb backup log /mnt/backups --drops --since 2h\n" +
@@ -49,7 +49,7 @@ func (*listChanges) Help() string {
 }
 
 // Run prints one line for each change that the flags select.
-func (c *listChanges) Run(ctx context.Context, p *Program) error {
+func (c *ListChanges) Run(ctx context.Context, p *Program) error {
 	selection, err := c.selection()
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (c *listChanges) Run(ctx context.Context, p *Program) error {
 	}
 	return c.withTemp(p, c.Source, func(cfg offline.Config) error {
 		var printErr error
-		err := offline.Log(ctx, cfg, c.target(c.Source), selection, func(change *offline.Change) bool {
+		err := offline.Log(ctx, cfg, c.Archive(c.Source), selection, func(change *offline.Change) bool {
 			if c.Drops && change.Dropped == nil || commands.IsBookkeeping(string(change.Key), c.Prefix) {
 				return true
 			}
@@ -79,11 +79,11 @@ func (c *listChanges) Run(ctx context.Context, p *Program) error {
 	})
 }
 
-func (c *listChanges) selection() (s offline.Selection, err error) {
+func (c *ListChanges) selection() (s offline.Selection, err error) {
 	if s.To, err = c.Moment.parse(); err != nil {
 		return s, err
 	}
-	if ago, err := parseDuration(c.Since, nil); err == nil && ago > 0 {
+	if ago, err := ParseDuration(c.Since, nil); err == nil && ago > 0 {
 		s.Since.Time = time.Now().Add(-ago)
 	} else if c.Since != "0" && c.Since != "oldest" {
 		if s.Since, err = parseMoment("--since", c.Since); err != nil {

@@ -17,14 +17,14 @@ type Backups struct {
 	KeyFile  Path   `env:"BACKUP_KEY_FILE" placeholder:"FILE" group:"Backup:" help:"Key that encrypts the backups, as kissvdb backup keygen or age-keygen makes it."`
 }
 
-// target returns the location of the named backups, with the settings to access it.
-func (b *Backups) target(name BackupTarget) archive.Target {
+// Archive returns the location of the named backups, with the settings to access it.
+func (b *Backups) Archive(name BackupTarget) archive.Target {
 	return archive.Target{Name: string(name), Endpoint: b.Endpoint, KeyFile: string(b.KeyFile)}
 }
 
-// source returns the location from which to read the named backup. The name "-" means stdin.
-func (b *Backups) source(name BackupTarget, stdin io.Reader) archive.Target {
-	from := b.target(name)
+// ArchiveOrStdin returns the location from which to read the named backup. The name "-" means stdin.
+func (b *Backups) ArchiveOrStdin(name BackupTarget, stdin io.Reader) archive.Target {
+	from := b.Archive(name)
 	if name == "-" {
 		from.Stream = stdin
 	}

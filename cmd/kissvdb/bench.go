@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// benchCommand measures a running cluster.
-type benchCommand struct {
+// Bench measures a running cluster.
+type Bench struct {
 	Endpoints   string        `env:"KISSVDB_ENDPOINTS" default:"http://127.0.0.1:9917" placeholder:"URL,..." help:"URLs of nodes of the cluster."`
 	APIKey      Secret        `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key of the API."`
 	Op          string        `enum:"put,get,mixed,stream,ingest,search,tx,sql-insert,sql-select" default:"put" help:"What to measure: put, get, mixed, stream, ingest (write vectors), search (vectors), tx (transactions over all models), sql-insert or sql-select."`
@@ -39,21 +39,21 @@ type benchCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*benchCommand) Help() string {
+func (*Bench) Help() string {
 	return "Writes its own keys and collections, and does not delete them. Example:\n\n" +
 		"  kissvdb bench --op put --clients 64 --duration 10s"
 }
 
 // Run runs the benchmark and prints its report. It fails if no request succeeded, or if a stream lost or
 // repeated an event.
-func (c *benchCommand) Run(ctx context.Context, p *Program) error {
+func (c *Bench) Run(ctx context.Context, p *Program) error {
 	switch {
 	case c.Duration <= 0:
 		return usage.Invalid("--duration", "must be above zero")
 	case !(c.Selectivity > 0 && c.Selectivity <= 1):
 		return usage.Invalid("--selectivity", "must be above 0 and at most 1")
 	}
-	endpoints, err := parseEndpoints(c.Endpoints, nil)
+	endpoints, err := ParseEndpoints(c.Endpoints, nil)
 	if err != nil {
 		// This is not a usage error, so that the exit code stays 1 for compatibility with version 0.1.
 		return fmt.Errorf("--endpoints: %w", err)

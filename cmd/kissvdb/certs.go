@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// certsCommand creates a certificate authority, and a certificate for each node.
-type certsCommand struct {
+// Certs creates a certificate authority, and a certificate for each node.
+type Certs struct {
 	Nodes []Holder `arg:"" optional:"" name:"node" help:"Ids of the nodes, by default n1 n2 n3. With host names, as in n1=db1.example,10.0.0.1, the certificate is also valid for the API."`
 	Dir   Path     `default:"certs" help:"Folder for the authority, with a folder for each node in it."`
 	Days  int64    `default:"825" max:"3650" help:"How many days the certificates are valid."`
@@ -23,7 +23,7 @@ type certsCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*certsCommand) Help() string {
+func (*Certs) Help() string {
 	return `Creates what is missing, and renews certificates that have less than a third of their time left. It never overwrites a key, so you can run it again at any time.
 
 Nodes with certificates talk only to nodes whose certificate is from the same authority and contains their id. Copy the folder of each node, such as certs/n1, to its machine, and set there:
@@ -38,7 +38,7 @@ The same files work for HTTPS: use node.crt as TLS_CERT and node.key as TLS_KEY,
 }
 
 // Run creates or renews the certificates, and prints the status of each.
-func (c *certsCommand) Run(_ context.Context, p *Program) error {
+func (c *Certs) Run(_ context.Context, p *Program) error {
 	if c.Dir == "" {
 		return usage.Invalid("--dir", "is empty")
 	}
@@ -71,6 +71,6 @@ func (c *certsCommand) Run(_ context.Context, p *Program) error {
 	return table.Flush()
 }
 
-func (c *certsCommand) holderDir(holder Holder) string {
+func (c *Certs) holderDir(holder Holder) string {
 	return filepath.Join(string(c.Dir), string(holder.ID))
 }

@@ -133,7 +133,7 @@ func TestSecuredNodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1")
-	plan := (&devCommand{Nodes: 3, Port: freePorts(t, 3)}).plan()
+	plan := (&Dev{Nodes: 3, Port: freePorts(t, 3)}).plan()
 	var peers []string
 	for _, node := range plan {
 		peers = append(peers, node.id+"="+loopback(node.port+1))
@@ -179,7 +179,7 @@ func TestKeyPairIsRenewed(t *testing.T) {
 	var log output
 	crt, key := filepath.Join(dir, "n1", "node.crt"), filepath.Join(dir, "n1", "node.key")
 	check := func(c node.Credentials) error { return c.Check("n1") }
-	pair, err := keypair.Open(newLogger(&log, 0, logText), check, crt, key, filepath.Join(dir, "n1", "ca.crt"))
+	pair, err := keypair.Open(NewLogger(&log, 0, LogText), check, crt, key, filepath.Join(dir, "n1", "ca.crt"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// defaultClusterAddr is the default of ClusterAddr, unless Peers is set.
-const defaultClusterAddr HostPort = "127.0.0.1:9918"
+// DefaultClusterAddr is the default of ClusterAddr, unless Peers is set.
+const DefaultClusterAddr HostPort = "127.0.0.1:9918"
 
 // AfterApply checks combinations of settings. kong calls it after all values are set.
 func (s *Settings) AfterApply() error {
@@ -50,8 +50,8 @@ func (e *Endpoint) AfterApply() error {
 func (s *Settings) checkKeys() error {
 	switch {
 	case s.TokenKey != "" && len(s.TokenKey) < access.MinKey:
-		return usage.Invalid("TOKEN_KEY (--token-key)", shortKey(s.TokenKey))
-	case s.APIKeyPrevious != "" && !s.keyed():
+		return usage.Invalid("TOKEN_KEY (--token-key)", ShortKey(s.TokenKey))
+	case s.APIKeyPrevious != "" && !s.Keyed():
 		return usage.Invalid("RUSTKISS_API_KEY_PREVIOUS (--api-key-previous)",
 			"needs RUSTKISS_API_KEY (--api-key): without one, the API is open")
 	}
@@ -65,12 +65,12 @@ func (s *Settings) checkData() error {
 	case s.BackupTo != "" && s.DataDir == "":
 		return usage.Invalid("BACKUP_TO (--backup-to)",
 			"needs DATA_DIR; to back up data that is only in memory, use kissvdb backup")
-	case s.clustered() && s.DataDir == "":
+	case s.Clustered() && s.DataDir == "":
 		return usage.Invalid("DATA_DIR (--data-dir)", "must be set for a cluster; only a single node can run in memory")
 	}
 	if s.BackupTo != "" {
-		if err := s.target(s.BackupTo).Check(); err != nil {
-			return unusableFile("BACKUP_TO (--backup-to)", err)
+		if err := s.Archive(s.BackupTo).Check(); err != nil {
+			return UnusableFile("BACKUP_TO (--backup-to)", err)
 		}
 	}
 	return nil
@@ -82,7 +82,7 @@ func (s *Settings) checkPeers() error {
 	case len(s.Peers) == 0 && s.Elastic:
 		return usage.Invalid("CLUSTER_ELASTIC (--elastic)",
 			"needs CLUSTER_PEERS (--peers): the nodes that are always members")
-	case len(s.Peers) == 0, s.transient() && len(s.Join) == 0:
+	case len(s.Peers) == 0, s.Transient() && len(s.Join) == 0:
 		return nil
 	case len(s.Join) > 0:
 		return usage.Invalid(clusterJoin,
@@ -92,7 +92,7 @@ func (s *Settings) checkPeers() error {
 		if peer.ID != s.NodeID {
 			continue
 		}
-		if s.ClusterAddr != defaultClusterAddr && s.ClusterAddr != peer.Address {
+		if s.ClusterAddr != DefaultClusterAddr && s.ClusterAddr != peer.Address {
 			return usage.Invalidf(clusterAddr,
 				"is %s, but CLUSTER_PEERS says %s for %s; use --cluster-bind to listen elsewhere",
 				s.ClusterAddr, peer.Address, peer.ID)
@@ -103,17 +103,17 @@ func (s *Settings) checkPeers() error {
 	return usage.Invalidf(clusterPeers, "does not name this node, %s (NODE_ID)", s.NodeID)
 }
 
-// transient reports whether this node is a member of the cluster only while it runs. That is the case in an
+// Transient reports whether this node is a member of the cluster only while it runs. That is the case in an
 // elastic cluster for every node that Peers does not list. Such a node joins through the listed nodes.
-func (s *Settings) transient() bool {
+func (s *Settings) Transient() bool {
 	return s.Elastic && !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.ID == s.NodeID })
 }
 
-// clustered reports whether the node founds or joins a cluster with other nodes.
-func (s *Settings) clustered() bool { return len(s.Peers) > 0 || len(s.Join) > 0 }
+// Clustered reports whether the node founds or joins a cluster with other nodes.
+func (s *Settings) Clustered() bool { return len(s.Peers) > 0 || len(s.Join) > 0 }
 
 func (s *Settings) checkJoin() error {
-	if len(s.Join) == 0 && s.NonVoter && !s.transient() {
+	if len(s.Join) == 0 && s.NonVoter && !s.Transient() {
 		return usage.Invalid("CLUSTER_NON_VOTER (--non-voter)",
 			"needs CLUSTER_JOIN (--join), or CLUSTER_ELASTIC on a node that CLUSTER_PEERS does not list")
 	}
@@ -124,8 +124,8 @@ func (s *Settings) checkPeerAddress() error {
 	if s.ClusterAddr == "" {
 		return usage.Invalid("--cluster-addr", "is empty")
 	}
-	host, port := s.ClusterAddr.split()
-	if isUnspecified(host) {
+	host, port := s.ClusterAddr.Split()
+	if IsUnspecified(host) {
 		return usage.Invalidf(clusterAddr,
 			"is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)
 	}
@@ -135,17 +135,17 @@ func (s *Settings) checkPeerAddress() error {
 		return nil
 	}
 	if s.ClusterBind != "" {
-		host, port = s.ClusterBind.split()
+		host, port = s.ClusterBind.Split()
 	}
-	sameHost := host == string(s.Bind) || isUnspecified(host) || isUnspecified(string(s.Bind))
+	sameHost := host == string(s.Bind) || IsUnspecified(host) || IsUnspecified(string(s.Bind))
 	if port == strconv.FormatInt(s.Port, 10) && sameHost {
 		return usage.Invalidf(clusterAddr, "has the port of the API, %s", port)
 	}
 	return nil
 }
 
-// peerTLS names the TLS settings of the peer port in error messages.
-const peerTLS = "CLUSTER_TLS_CERT, CLUSTER_TLS_KEY, CLUSTER_TLS_CA"
+// PeerTLS names the TLS settings of the peer port in error messages.
+const PeerTLS = "CLUSTER_TLS_CERT, CLUSTER_TLS_KEY, CLUSTER_TLS_CA"
 
 // checkPeerSafety requires TLS on the peer port, unless all peer addresses are loopback addresses or
 // InsecurePeers is set.
@@ -159,19 +159,19 @@ func (s *Settings) checkPeerSafety() error {
 	switch {
 	case given == 3 && s.InsecurePeers:
 		return usage.Invalid("CLUSTER_INSECURE_PEERS (--insecure-peers)",
-			"can not be used with "+peerTLS+": choose either secured or insecure peers")
+			"can not be used with "+PeerTLS+": choose either secured or insecure peers")
 	case given == 3, given == 0 && s.InsecurePeers:
 		return nil
 	case given > 0:
-		return usage.Invalid(peerTLS, "must be set together; \"kissvdb certs\" makes them")
+		return usage.Invalid(PeerTLS, "must be set together; \"kissvdb certs\" makes them")
 	}
 	for _, given := range s.peerAddresses() {
-		if host, _ := given.address.split(); !isLoopback(host) {
+		if host, _ := given.address.Split(); !IsLoopback(host) {
 			return usage.Invalidf(given.setting,
 				"%s is not a loopback address and peers are not secured; "+
 					"make certificates with \"kissvdb certs\" and set %s, "+
 					"or give --insecure-peers on a network you trust",
-				given.address, peerTLS)
+				given.address, PeerTLS)
 		}
 	}
 	return nil
@@ -211,19 +211,19 @@ func (s *Settings) otherNodes() (others []peerAddress) {
 	return others
 }
 
-// checkReachable returns an error if this node would advertise a loopback address to its peers although
+// CheckReachable returns an error if this node would advertise a loopback address to its peers although
 // some of them run on other machines, from where that address is unreachable.
-func (s *Settings) checkReachable(ctx context.Context) error {
-	host, port := s.ClusterAddr.split()
-	if !isLoopback(host) {
+func (s *Settings) CheckReachable(ctx context.Context) error {
+	host, port := s.ClusterAddr.Split()
+	if !IsLoopback(host) {
 		return nil
 	}
 	for _, other := range s.otherNodes() {
-		if host, _ := other.address.split(); isLocalHost(ctx, host) {
+		if host, _ := other.address.Split(); isLocalHost(ctx, host) {
 			continue
 		}
 		setting := clusterAddr
-		if len(s.Peers) > 0 && !s.transient() {
+		if len(s.Peers) > 0 && !s.Transient() {
 			setting = clusterPeers + ", entry " + string(s.NodeID)
 		}
 		name, err := os.Hostname()
@@ -237,16 +237,16 @@ func (s *Settings) checkReachable(ctx context.Context) error {
 	return nil
 }
 
-// resolveTimeout limits the lookup of a host name in the settings.
-const resolveTimeout = 3 * time.Second
+// ResolveTimeout limits the lookup of a host name in the settings.
+const ResolveTimeout = 3 * time.Second
 
 // isLocalHost reports whether host is a name or address of this machine. It returns false if host cannot be
 // resolved.
 func isLocalHost(ctx context.Context, host string) bool {
-	if isLoopback(host) {
+	if IsLoopback(host) {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ResolveTimeout)
 	defer cancel()
 	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	if err != nil {
@@ -264,8 +264,8 @@ func isLocalHost(ctx context.Context, host string) bool {
 	})
 }
 
-// warnings describes settings that work, but probably not as intended.
-func (s *Settings) warnings() (warnings []string) {
+// Warnings describes settings that work, but probably not as intended.
+func (s *Settings) Warnings() (warnings []string) {
 	warn := func(is bool, text string, args ...any) {
 		if is {
 			warnings = append(warnings, fmt.Sprintf(text, args...))
@@ -291,8 +291,8 @@ func (s *Settings) warnings() (warnings []string) {
 // seconds.
 const minRequestTimeout = 5
 
-// split returns the host and the port of a valid address.
-func (a HostPort) split() (host, port string) {
+// Split returns the host and the port of a valid address.
+func (a HostPort) Split() (host, port string) {
 	host, port, err := net.SplitHostPort(string(a))
 	if err != nil {
 		return "", ""
@@ -300,9 +300,9 @@ func (a HostPort) split() (host, port string) {
 	return host, port
 }
 
-// isLoopback reports whether host is "localhost" or a loopback IP address. It does not resolve other names,
+// IsLoopback reports whether host is "localhost" or a loopback IP address. It does not resolve other names,
 // because security checks use the result and must not depend on DNS.
-func isLoopback(host string) bool {
+func IsLoopback(host string) bool {
 	if strings.EqualFold(host, "localhost") {
 		return true
 	}
@@ -310,21 +310,21 @@ func isLoopback(host string) bool {
 	return err == nil && address.IsLoopback()
 }
 
-// isUnspecified reports whether host is an IP address that stands for all addresses, such as 0.0.0.0.
-func isUnspecified(host string) bool {
+// IsUnspecified reports whether host is an IP address that stands for all addresses, such as 0.0.0.0.
+func IsUnspecified(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return err == nil && address.IsUnspecified()
 }
 
-// shortKey returns the error text for a key that is too short to sign tokens.
-func shortKey(key Secret) string {
+// ShortKey returns the error text for a key that is too short to sign tokens.
+func ShortKey(key Secret) string {
 	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token",
 		len(key), access.MinKey)
 }
 
-// checkProviders checks the settings of sign-in and visitors for nodes that have this API key and serve SQL. It
+// CheckProviders checks the settings of sign-in and visitors for nodes that have this API key and serve SQL. It
 // also returns the warnings about settings that those nodes ignore.
-func checkProviders(apiKey Secret, signIn SignIn, public Public) (warnings []string, err error) {
+func CheckProviders(apiKey Secret, signIn SignIn, public Public) (warnings []string, err error) {
 	if signIn.ignored() {
 		warnings = append(warnings, ignoredSignIn)
 	}

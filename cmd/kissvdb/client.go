@@ -111,10 +111,10 @@ func (t *Target) url() string {
 	switch {
 	case host == "0.0.0.0":
 		host = "127.0.0.1"
-	case isUnspecified(host):
+	case IsUnspecified(host):
 		host = "::1"
 	}
-	return nodeURL(t.secure(), host, t.Port)
+	return NodeURL(t.secure(), host, t.Port)
 }
 
 // dialer opens the connections of a client.
@@ -128,7 +128,7 @@ func (t *Target) dialTLS() (dialer, error) {
 	if t.TLSCert != "" {
 		text, err := authority.ReadPEM(string(t.TLSCert))
 		if err != nil {
-			return nil, unusableFile("TLS_CERT (--tls-cert)", err)
+			return nil, UnusableFile("TLS_CERT (--tls-cert)", err)
 		}
 		block, _ := pem.Decode(text)
 		if block == nil {
@@ -140,7 +140,7 @@ func (t *Target) dialTLS() (dialer, error) {
 	if t.TLSCA != "" {
 		text, err := authority.ReadPEM(string(t.TLSCA))
 		if err != nil {
-			return nil, unusableFile("TLS_CA (--tls-ca)", err)
+			return nil, UnusableFile("TLS_CA (--tls-ca)", err)
 		}
 		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(text) {
 			return nil, usage.Invalid("TLS_CA (--tls-ca)", "holds no certificate")

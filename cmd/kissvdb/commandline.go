@@ -4,8 +4,8 @@ import "github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 
 // commandLine defines the commands and their flags.
 type commandLine struct {
-	Serve serveCommand `cmd:"" default:"withargs" help:"Run one node. This is the default command."`
-	Dev   devCommand   `cmd:"" help:"Run a cluster on this machine, to try things out."`
+	Serve Serve `cmd:"" default:"withargs" help:"Run one node. This is the default command."`
+	Dev   Dev   `cmd:"" help:"Run a cluster on this machine, to try things out."`
 
 	Get    clientCommand[commands.Get]    `cmd:"" help:"Print the value of a key."`
 	Put    clientCommand[commands.Put]    `cmd:"" help:"Write a key."`
@@ -22,26 +22,26 @@ type commandLine struct {
 	Tx     clientCommand[commands.Tx]     `cmd:"" help:"Run a transaction."`
 	Lock   clientCommand[commands.Lock]   `cmd:"" help:"Run a program while holding a lock."`
 	Queue  queueCommands                  `cmd:"" help:"Add jobs to a queue, and work on them."`
-	MCP    mcpCommand                     `cmd:"" help:"Offer the data to an AI agent, through the Model Context Protocol."`
+	MCP    MCP                            `cmd:"" help:"Offer the data to an AI agent, through the Model Context Protocol."`
 
-	Health     healthCommand     `cmd:"" help:"Check the node on this machine."`
-	Status     statusCommand     `cmd:"" help:"Show all nodes of the cluster."`
-	Cluster    clusterCommands   `cmd:"" help:"Add and remove nodes, and choose the leader."`
-	Verify     verifyCommand     `cmd:"" help:"Compare the data of all nodes by checksum."`
-	Backup     backupCommand     `cmd:"" help:"Save all data, and manage backups."`
-	Restore    restoreCommand    `cmd:"" help:"Restore a backup, or what is left of a cluster."`
-	Inspect    inspectCommand    `cmd:"" help:"Show what is in a backup or a data folder."`
-	Export     exportCommand     `cmd:"" help:"Write data to a file for other programs."`
-	Import     importCommand     `cmd:"" help:"Read data from a file, or texts from a folder."`
-	Vacuum     vacuumCommand     `cmd:"" help:"Free the space of deleted vectors."`
-	Config     configCommand     `cmd:"" help:"Show the settings of a node, and where they come from."`
-	Completion completionCommand `cmd:"" help:"Print a script that completes commands in your shell."`
-	Complete   completeCommand   `cmd:"" name:"__complete" hidden:"" help:"Print what can follow a command line."`
-	Token      tokenCommand      `cmd:"" help:"Create a token that gives access to a part of the data."`
-	Certs      certsCommand      `cmd:"" help:"Create or renew the certificates of the nodes."`
-	Bench      benchCommand      `cmd:"" help:"Measure the speed of a running cluster."`
-	Version    versionCommand    `cmd:"" help:"Print the version."`
-	Help       helpCommand       `cmd:"" help:"Explain a command."`
+	Health     Health          `cmd:"" help:"Check the node on this machine."`
+	Status     Status          `cmd:"" help:"Show all nodes of the cluster."`
+	Cluster    clusterCommands `cmd:"" help:"Add and remove nodes, and choose the leader."`
+	Verify     Verify          `cmd:"" help:"Compare the data of all nodes by checksum."`
+	Backup     backupCommands  `cmd:"" help:"Save all data, and manage backups."`
+	Restore    Restore         `cmd:"" help:"Restore a backup, or what is left of a cluster."`
+	Inspect    Inspect         `cmd:"" help:"Show what is in a backup or a data folder."`
+	Export     Export          `cmd:"" help:"Write data to a file for other programs."`
+	Import     Import          `cmd:"" help:"Read data from a file, or texts from a folder."`
+	Vacuum     Vacuum          `cmd:"" help:"Free the space of deleted vectors."`
+	Config     ShowConfig      `cmd:"" help:"Show the settings of a node, and where they come from."`
+	Completion Completion      `cmd:"" help:"Print a script that completes commands in your shell."`
+	Complete   Complete        `cmd:"" name:"__complete" hidden:"" help:"Print what can follow a command line."`
+	Token      Token           `cmd:"" help:"Create a token that gives access to a part of the data."`
+	Certs      Certs           `cmd:"" help:"Create or renew the certificates of the nodes."`
+	Bench      Bench           `cmd:"" help:"Measure the speed of a running cluster."`
+	Version    Version         `cmd:"" help:"Print the version."`
+	Help       Help            `cmd:"" help:"Explain a command."`
 }
 
 // docCommands are the commands for documents.

@@ -19,7 +19,7 @@ type Holder struct {
 func parseHolder(text string, tag *kong.Tag) (Holder, error) {
 	id, hosts, _ := strings.Cut(text, "=")
 	if id == "" {
-		return Holder{}, fmt.Errorf("%s is not ID or ID=HOST", quoteValue(text))
+		return Holder{}, fmt.Errorf("%s is not ID or ID=HOST", Quote(text))
 	}
 	parsed, err := parseNodeID(id, tag)
 	if err != nil {
@@ -32,7 +32,7 @@ func parseHolder(text string, tag *kong.Tag) (Holder, error) {
 			return Holder{}, err
 		}
 		if host == "" {
-			return Holder{}, fmt.Errorf("%s has an empty host", quoteValue(text))
+			return Holder{}, fmt.Errorf("%s has an empty host", Quote(text))
 		}
 		holder.Hosts = append(holder.Hosts, string(host))
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/search"
 )
 
-// completionCommand prints the tab-completion script for a shell.
-type completionCommand struct {
+// Completion prints the tab-completion script for a shell.
+type Completion struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
 
 // Help returns the long text of --help.
-func (*completionCommand) Help() string {
+func (*Completion) Help() string {
 	return "Load it in the startup file of your shell. Examples:\n\n" +
 		"  source <(kissvdb completion bash)\n" +
 		"  kissvdb completion fish | source"
@@ -60,13 +60,13 @@ complete -c kissvdb -f -a '(__kissvdb)'
 }
 
 // Run prints the completion script for the chosen shell.
-func (c *completionCommand) Run(_ context.Context, p *Program) error {
+func (c *Completion) Run(_ context.Context, p *Program) error {
 	_, err := fmt.Fprint(p.Stdout, completionScripts[c.Shell])
 	return err
 }
 
-// completeCommand is the hidden command that the completion scripts call.
-type completeCommand struct {
+// Complete is the hidden command that the completion scripts call.
+type Complete struct {
 	Words []string `arg:"" optional:"" passthrough:""`
 }
 
@@ -74,7 +74,7 @@ type completeCommand struct {
 const completionTimeout = 2 * time.Second
 
 // Run prints the completions of the last word, one per line.
-func (c *completeCommand) Run(ctx context.Context, p *Program) error {
+func (c *Complete) Run(ctx context.Context, p *Program) error {
 	if len(c.Words) == 0 {
 		return nil
 	}
@@ -188,7 +188,7 @@ func (l *partialLine) models(last string) (models []string, qualified bool) {
 // collections fetches the collection names of the given models from the cluster that the command line
 // selects. It ignores errors, and omits names with characters that a shell might interpret.
 func (l *partialLine) collections(
-	ctx context.Context, env environment, models []string, qualified bool,
+	ctx context.Context, env Environment, models []string, qualified bool,
 ) (all []string) {
 	var cluster Cluster
 	parser, err := newParser(&cluster, env, io.Discard, func(int) {})
@@ -205,7 +205,7 @@ func (l *partialLine) collections(
 	defer node.Close()
 	for _, model := range models {
 		for _, name := range collectionNames(ctx, node.Local(), model) {
-			if strings.ContainsFunc(name, func(r rune) bool { return !isNameByte(r) && !unicode.IsLetter(r) }) {
+			if strings.ContainsFunc(name, func(r rune) bool { return !IsNameByte(r) && !unicode.IsLetter(r) }) {
 				continue
 			}
 			if qualified {

@@ -17,9 +17,9 @@ func (s *Server) nodeConfig(log *slog.Logger, files fileShares) node.Config {
 	cfg := node.Config{
 		ID:               string(s.NodeID),
 		Dir:              string(s.DataDir),
-		URLs:             s.advertised(),
+		URLs:             s.Advertised(),
 		Version:          s.Version,
-		Keyed:            s.keyed(),
+		Keyed:            s.Keyed(),
 		PeerAddress:      string(s.ClusterAddr),
 		PeerBind:         string(s.ClusterBind),
 		NonVoter:         s.NonVoter,
@@ -28,7 +28,7 @@ func (s *Server) nodeConfig(log *slog.Logger, files fileShares) node.Config {
 		SnapshotInterval: time.Duration(s.SnapshotIntervalSecs) * time.Second,
 		LogBytes:         uint64(s.RaftLogMaxBytes),
 		ChecksumInterval: time.Duration(s.ChecksumSecs) * time.Second,
-		Events:           s.eventConfig(),
+		Events:           s.EventConfig(),
 		Vectors:          vector.Config{Workers: s.Builders, OpenFiles: files.collections},
 		SQL:              sqlite.Config{Path: string(s.SQLiteDBPath), Open: s.SQLiteEnabled, Readers: files.queries},
 		MaxPeerConns:     files.peers,
@@ -36,7 +36,7 @@ func (s *Server) nodeConfig(log *slog.Logger, files fileShares) node.Config {
 		Logger:           log,
 	}
 	for _, peer := range s.Peers {
-		if s.transient() {
+		if s.Transient() {
 			cfg.Join = append(cfg.Join, string(peer.Address))
 		} else {
 			cfg.Peers = append(cfg.Peers, node.Peer{ID: string(peer.ID), Address: string(peer.Address)})
@@ -48,7 +48,7 @@ func (s *Server) nodeConfig(log *slog.Logger, files fileShares) node.Config {
 	for _, address := range s.Join {
 		cfg.Join = append(cfg.Join, string(address))
 	}
-	if s.DataDir == "" && s.ClusterAddr == defaultClusterAddr {
+	if s.DataDir == "" && s.ClusterAddr == DefaultClusterAddr {
 		// No other node can join an in-memory node, so its peer port does not matter. Using any free port
 		// lets several in-memory nodes run on one machine.
 		cfg.PeerAddress, cfg.PeerBind = "", "127.0.0.1:0"
@@ -58,7 +58,7 @@ func (s *Server) nodeConfig(log *slog.Logger, files fileShares) node.Config {
 
 // continuousBackup returns the configuration of the continuous backup.
 func (s *Server) continuousBackup() node.ContinuousBackup {
-	to := s.target(s.BackupTo)
+	to := s.Archive(s.BackupTo)
 	if to.Name != "" && !to.IsRepository() {
 		// The trailing slash marks the target as a directory even if it does not exist yet.
 		to.Name += "/"
@@ -87,8 +87,8 @@ func (s *Server) apiConfig(log *slog.Logger, pair, peerPair *keypair.Pair, files
 		PreviousKey:      string(s.APIKeyPrevious),
 		TokenKey:         string(s.TokenKey),
 		TokenAudience:    s.TokenAudience,
-		SignIn:           s.signInConfig(),
-		Public:           s.publicConfig(),
+		SignIn:           s.SignInConfig(),
+		Public:           s.PublicConfig(),
 		CORSOrigins:      s.CORSAllowedOrigins,
 		RequestTimeout:   s.requestTimeout(),
 		SlowRequest:      time.Duration(s.SlowRequestMS) * time.Millisecond,

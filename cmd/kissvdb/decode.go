@@ -20,8 +20,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/permission"
 )
 
-// unusableFile returns the usage error for a setting whose file has failed with err.
-func unusableFile(setting string, err error) error {
+// UnusableFile returns the usage error for a setting whose file has failed with err.
+func UnusableFile(setting string, err error) error {
 	return usage.Invalid(setting, permission.Explain(err).Error())
 }
 
@@ -32,13 +32,13 @@ type fromEnvironment struct {
 	text     string
 }
 
-// environment holds the environment variables, and provides values for flags that are not on the command
+// Environment holds the environment variables, and provides values for flags that are not on the command
 // line. An empty variable counts as unset, so the next variable in the flag's env tag is tried.
-type environment map[string]string
+type Environment map[string]string
 
-// newEnvironment parses "NAME=value" pairs. The last value of a name is used.
-func newEnvironment(pairs []string) environment {
-	env := make(environment, len(pairs))
+// NewEnvironment parses "NAME=value" pairs. The last value of a name is used.
+func NewEnvironment(pairs []string) Environment {
+	env := make(Environment, len(pairs))
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
 		env[name] = value
@@ -52,7 +52,7 @@ func newEnvironment(pairs []string) environment {
 
 // checkShared returns an error if the named variable has a value that a node cannot use, but that may be meant for
 // another program. Releases before 0.8 did not read these variables, so such a value must not prevent a start.
-func (e environment) checkShared(name string) (err error) {
+func (e Environment) checkShared(name string) (err error) {
 	switch text := e[name]; {
 	case text == "":
 	case name == "EMBED_URL":
@@ -63,18 +63,18 @@ func (e environment) checkShared(name string) (err error) {
 	return err
 }
 
-// warnings describes the variables that are ignored because they fail checkShared.
-func (e environment) warnings() (warnings []string) {
+// Warnings describes the variables that are ignored because they fail checkShared.
+func (e Environment) Warnings() (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(e)) {
-		if warning := e.whyIgnored(name); warning != "" {
+		if warning := e.WhyIgnored(name); warning != "" {
 			warnings = append(warnings, warning)
 		}
 	}
 	return warnings
 }
 
-// whyIgnored describes the named variable if it fails checkShared, and returns "" otherwise.
-func (e environment) whyIgnored(name string) string {
+// WhyIgnored describes the named variable if it fails checkShared, and returns "" otherwise.
+func (e Environment) WhyIgnored(name string) string {
 	if err := e.checkShared(name); err != nil {
 		return fmt.Sprintf("%s is ignored, because it %v", name, err)
 	}
@@ -82,10 +82,10 @@ func (e environment) whyIgnored(name string) string {
 }
 
 // Validate implements kong.Resolver.
-func (environment) Validate(*kong.Application) error { return nil }
+func (Environment) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver.
-func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
+func (e Environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	// Most flag types have a custom decoder, which accepts a fromEnvironment value. Flags of type string
 	// are decoded by kong itself, which needs the variable's text without that wrapper.
 	_, plain := flag.Target.Interface().(string)
@@ -102,10 +102,10 @@ func (e environment) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 	return nil, nil
 }
 
-// disableKongEnv prevents kong from reading environment variables itself. They are looked up by
-// environment.Resolve instead, which lets tests supply their own values and lets errors name the variable.
+// DisableKongEnv prevents kong from reading environment variables itself. They are looked up by
+// Environment.Resolve instead, which lets tests supply their own values and lets errors name the variable.
 // The variable names remain in flag.Envs for the help text.
-func disableKongEnv(k *kong.Kong) error {
+func DisableKongEnv(k *kong.Kong) error {
 	return kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok {
 			flag.Tag.Envs = nil
@@ -153,13 +153,13 @@ func (d decoder[T]) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 // IsBool implements kong.BoolMapper: a boolean flag needs no value.
 func (d decoder[T]) IsBool() bool { return reflect.TypeFor[T]().Kind() == reflect.Bool }
 
-// decoders returns the parsers for all types of values.
-func decoders() []kong.Option {
+// Decoders returns the parsers for all types of values.
+func Decoders() []kong.Option {
 	return []kong.Option{
 		decoder[Integer](parseInteger).option(),
 		decoder[int64](parseWhole).option(),
 		decoder[bool](parseSwitch).option(),
-		decoder[time.Duration](parseDuration).option(),
+		decoder[time.Duration](ParseDuration).option(),
 		decoder[Path](parsePath).option(),
 		decoder[BackupTarget](parseBackupTarget).option(),
 		decoder[Secret](parseSecret).option(),
@@ -168,7 +168,7 @@ func decoders() []kong.Option {
 		decoder[HostPort](parseHostPort).option(),
 		decoder[NodeID](parseNodeID).option(),
 		decoder[Collection](parseCollection).option(),
-		decoder[Endpoints](parseEndpoints).option(),
+		decoder[Endpoints](ParseEndpoints).option(),
 		decoder[results.Format](parseFormat).option(),
 		decoder[AdvertisedURLs](parseURLs).option(),
 		decoder[Origins](parseOrigins).option(),
@@ -194,7 +194,7 @@ func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
 	return decoder[CollectorURL](func(text string, _ *kong.Tag) (CollectorURL, error) {
 		u, err := url.Parse(text)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-			return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", quoteValue(text))
+			return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", Quote(text))
 		}
 		if from.variable != "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" && !strings.HasSuffix(u.Path, tracesPath) {
 			u = u.JoinPath(tracesPath)

@@ -22,8 +22,8 @@ const minSegment = 1 << 10
 // retentionSegments is the default number of segments of the event log.
 const retentionSegments = 8
 
-// eventConfig returns the configuration of the event log.
-func (s *Storage) eventConfig() event.Config {
+// EventConfig returns the configuration of the event log.
+func (s *Storage) EventConfig() event.Config {
 	return event.Config{
 		SegmentBytes: max(s.WALSegmentMaxBytes, minSegment),
 		Retention:    int(cmp.Or(s.WALRetentionSegments, retentionSegments)),
@@ -33,25 +33,25 @@ func (s *Storage) eventConfig() event.Config {
 	}
 }
 
-// keyed reports whether the API requires a key or a token.
-func (s *Settings) keyed() bool { return s.APIKey != "" || s.TokenKey != "" }
+// Keyed reports whether the API requires a key or a token.
+func (s *Settings) Keyed() bool { return s.APIKey != "" || s.TokenKey != "" }
 
-// advertised returns the URLs at which clients reach this node.
-func (s *Settings) advertised() []string {
+// Advertised returns the URLs at which clients reach this node.
+func (s *Settings) Advertised() []string {
 	if len(s.AdvertiseURL) > 0 {
 		return s.AdvertiseURL
 	}
 	host := string(s.Bind)
-	if isUnspecified(host) {
+	if IsUnspecified(host) {
 		if name, err := os.Hostname(); err == nil {
 			host = name
 		}
 	}
-	return []string{nodeURL(s.TLSCert != "", host, s.Port)}
+	return []string{NodeURL(s.TLSCert != "", host, s.Port)}
 }
 
-// nodeURL returns the URL of a node's API.
-func nodeURL(secure bool, host string, port int64) string {
+// NodeURL returns the URL of a node's API.
+func NodeURL(secure bool, host string, port int64) string {
 	scheme := "http"
 	if secure {
 		scheme = "https"
@@ -59,15 +59,15 @@ func nodeURL(secure bool, host string, port int64) string {
 	return scheme + "://" + net.JoinHostPort(host, strconv.FormatInt(port, 10))
 }
 
-// effective returns the value that a node would use for flag, including defaults that are derived from
+// Effective returns the value that a node would use for flag, including defaults that are derived from
 // other settings.
-func (s *Settings) effective(flag *kong.Flag) string {
+func (s *Settings) Effective(flag *kong.Flag) string {
 	if !flag.Target.IsZero() || flag.IsBool() || flag.HasDefault {
 		return display(flag.Target)
 	}
 	switch flag.Name {
 	case "advertise-url":
-		return strings.Join(s.advertised(), ",")
+		return strings.Join(s.Advertised(), ",")
 	case "oidc-rate":
 		return defaultOIDCRate
 	case "wal-retention-segments":

@@ -33,8 +33,8 @@ const (
 const ignoredBind = "These nodes listen only on loopback, and ignore BIND_ADDR. If they run in a container, its host cannot\n" +
 	"reach them: use kissvdb serve or docker-compose.yml instead.\n"
 
-// devCommand runs a cluster of separate processes on this machine.
-type devCommand struct {
+// Dev runs a cluster of separate processes on this machine.
+type Dev struct {
 	Nodes     int64  `default:"3" max:"9" help:"Number of nodes."`
 	DataDir   Path   `default:"./data" help:"Folder for the data, with a folder for each node in it."`
 	Ephemeral bool   `help:"Use a temporary folder for the data, and delete it at the end."`
@@ -47,7 +47,7 @@ type devCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*devCommand) Help() string {
+func (*Dev) Help() string {
 	return "Starts each node as a separate process, so that you can kill one, and stops all of them on Ctrl-C. " +
 		"The nodes listen only on loopback. Other settings come from environment variables. Example:\n\n" +
 		"  kissvdb dev --ephemeral"
@@ -66,10 +66,10 @@ func (n *devNode) url() string { return "http://" + loopback(n.port) }
 func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.FormatInt(port, 10)) }
 
 // Run starts the nodes and supervises them until ctx ends. It fails if the cluster does not start.
-func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
+func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
 	// A mistake in the settings of embedding, sign-in or visitors is reported once, instead of by each node.
-	warnings, err := checkProviders(c.APIKey, c.SignIn, c.Public)
-	p.warn(append(p.env().warnings(), warnings...))
+	warnings, err := CheckProviders(c.APIKey, c.SignIn, c.Public)
+	p.warn(append(p.env().Warnings(), warnings...))
 	if err != nil {
 		return err
 	}
@@ -104,10 +104,10 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 		}
 	}
 	variables := append(childEnviron(p.Environ), "LOGS="+devLogLevel(p.env()))
-	variables = append(variables, c.SignIn.variables()...)
-	variables = append(variables, c.Public.variables()...)
+	variables = append(variables, c.SignIn.Variables()...)
+	variables = append(variables, c.Public.Variables()...)
 	embedURL := string(c.EmbedURL)
-	if env := p.env(); embedURL == "" && env.whyIgnored("EMBED_URL") != "" {
+	if env := p.env(); embedURL == "" && env.WhyIgnored("EMBED_URL") != "" {
 		embedURL = env["EMBED_URL"] // The nodes ignore it too, and tell their clients why.
 	}
 	variables = append(variables, "EMBED_URL="+embedURL)
@@ -155,7 +155,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 // supervise is called once the cluster is ready. It writes the file through which client commands find the
 // nodes (see devRecord), prints instructions for the user, and then reports each node that exits, until ctx
 // ends. The callback restart returns the shell command that restarts a node.
-func (c *devCommand) supervise(
+func (c *Dev) supervise(
 	ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string,
 ) error {
 	record := devRecord{Cluster: view.ID}
@@ -170,12 +170,12 @@ func (c *devCommand) supervise(
 	if err := c.printInstructions(p, view, nodes); err != nil {
 		return err
 	}
-	watch(ctx, p, nodes, restart)
+	watchNodes(ctx, p, nodes, restart)
 	return nil
 }
 
 // plan returns the nodes with their names and ports.
-func (c *devCommand) plan() []*devNode {
+func (c *Dev) plan() []*devNode {
 	var nodes []*devNode
 	for i := range c.Nodes {
 		id := "n" + strconv.FormatInt(i+1, 10)
@@ -200,7 +200,7 @@ func checkPortsFree(nodes []*devNode) error {
 }
 
 // arguments returns the command line of a node.
-func (c *devCommand) arguments(node *devNode, nodes []*devNode) []string {
+func (c *Dev) arguments(node *devNode, nodes []*devNode) []string {
 	var peers []string
 	for _, other := range nodes {
 		peers = append(peers, other.id+"="+loopback(other.port+1))
@@ -225,7 +225,7 @@ type devKey struct {
 }
 
 // keys returns the keys that the nodes need. The API key comes first, if there is one.
-func (c *devCommand) keys() (keys []devKey) {
+func (c *Dev) keys() (keys []devKey) {
 	if c.APIKey != "" {
 		keys = append(keys, devKey{"RUSTKISS_API_KEY", filepath.Join(string(c.DataDir), "api-key"), c.APIKey})
 		if c.TokenKey != "" {
@@ -254,7 +254,7 @@ func (k *devKey) inShell() string { return "$(cat " + child.ShellWord(k.file) + 
 // assignments returns the "NAME=value " prefix for a shell command that restarts a node. The prefix
 // contains the keys and the node settings found in environ, except for the OTLP headers, which are secret.
 // It also makes the node stop together with this process.
-func (c *devCommand) assignments(environ []string) (string, error) {
+func (c *Dev) assignments(environ []string) (string, error) {
 	parser, err := newParser(&Settings{}, nil, io.Discard, func(int) {})
 	if err != nil {
 		return "", err
@@ -267,7 +267,7 @@ func (c *devCommand) assignments(environ []string) (string, error) {
 	}
 	var text strings.Builder
 	text.WriteString(devRecordVariable + "=" + child.ShellWord(devRecordPath(fmt.Sprint(c.Port))) + " ")
-	env := newEnvironment(environ)
+	env := NewEnvironment(environ)
 	for _, name := range names {
 		if value := env[name]; value != "" {
 			text.WriteString(name + "=" + child.ShellWord(value) + " ")
@@ -299,11 +299,11 @@ func childEnviron(environ []string) []string {
 }
 
 // devLogLevel returns the log level of the nodes, which log only errors by default.
-func devLogLevel(env environment) string { return cmp.Or(env["LOGS"], env["RUST_LOG"], "error") }
+func devLogLevel(env Environment) string { return cmp.Or(env["LOGS"], env["RUST_LOG"], "error") }
 
 // waitReady waits until all nodes are ready. If a node exits first, waitReady returns an error instead of
 // restarting it, because the node would only exit again.
-func (c *devCommand) waitReady(ctx context.Context, cluster *client.Client, nodes []*devNode) error {
+func (c *Dev) waitReady(ctx context.Context, cluster *client.Client, nodes []*devNode) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, devReadyTime, errors.New("the cluster did not become ready in time"))
 	defer cancel()
 	for _, node := range nodes {
@@ -327,7 +327,7 @@ func (c *devCommand) waitReady(ctx context.Context, cluster *client.Client, node
 }
 
 // printInstructions prints the addresses of the nodes and examples.
-func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes []*devNode) error {
+func (c *Dev) printInstructions(p *Program, view *client.Cluster, nodes []*devNode) error {
 	first, second, third := nodes[0], nodes[1%len(nodes)], nodes[2%len(nodes)]
 	var head uint64
 	for _, member := range view.Members {
@@ -342,7 +342,7 @@ func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes [
 	for _, node := range nodes {
 		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.PID())
 	}
-	if bind := p.env()["BIND_ADDR"]; bind != "" && !isLoopback(bind) {
+	if bind := p.env()["BIND_ADDR"]; bind != "" && !IsLoopback(bind) {
 		text.WriteString("\n" + ignoredBind)
 	}
 	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n"+
@@ -358,9 +358,9 @@ func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes [
 	return err
 }
 
-// watch reports each node that exits, with the command that restarts it, until ctx
+// watchNodes reports each node that exits, with the command that restarts it, until ctx
 // ends.
-func watch(ctx context.Context, p *Program, nodes []*devNode, command func(*devNode) string) {
+func watchNodes(ctx context.Context, p *Program, nodes []*devNode, command func(*devNode) string) {
 	ended := make(chan *devNode)
 	for _, node := range nodes {
 		go func() {

@@ -27,8 +27,8 @@ func exitCode(verb runner, err error) int {
 		return exitUsage
 	}
 	switch verb.(type) {
-	case *serveCommand, *devCommand, *healthCommand, *statusCommand,
-		*verifyCommand, *vacuumCommand, *certsCommand, *benchCommand, *versionCommand:
+	case *Serve, *Dev, *Health, *Status,
+		*Verify, *Vacuum, *Certs, *Bench, *Version:
 		return exitError
 	}
 	var refused *client.Error

@@ -2,16 +2,16 @@ package main
 
 import "context"
 
-// helpCommand prints the same text as --help.
-type helpCommand struct {
+// Help prints the same text as --help.
+type Help struct {
 	Command []string `arg:"" optional:"" help:"The command. Without it, all commands are listed."`
 }
 
 // Help returns the long text of --help.
-func (*helpCommand) Help() string { return "Example:\n\n  kissvdb help doc find" }
+func (*Help) Help() string { return "Example:\n\n  kissvdb help doc find" }
 
 // Run prints the help of the named command.
-func (c *helpCommand) Run(_ context.Context, p *Program) error {
+func (c *Help) Run(_ context.Context, p *Program) error {
 	_, err := parse(append(c.Command, "--help"), nil, p.Stdout)
 	return err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// inspectCommand describes the contents of a backup or a data directory.
-type inspectCommand struct {
+// Inspect describes the contents of a backup or a data directory.
+type Inspect struct {
 	Backups
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
@@ -23,24 +23,24 @@ type inspectCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*inspectCommand) Help() string {
+func (*Inspect) Help() string {
 	return "Reads all data and compares its checksums, but changes nothing. Example:\n\n  kissvdb inspect monday.backup"
 }
 
 // Run reads the source and prints a summary of its contents.
-func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
+func (c *Inspect) Run(ctx context.Context, p *Program) error {
 	to, err := c.Moment.parse()
 	if err != nil {
 		return err
 	}
 	return c.withTemp(p, c.Source, func(cfg offline.Config) error {
-		contents, err := offline.Inspect(ctx, cfg, c.source(c.Source, p.Stdin), to)
+		contents, err := offline.Inspect(ctx, cfg, c.ArchiveOrStdin(c.Source, p.Stdin), to)
 		if err != nil {
 			return err
 		}
 		out := p.printer(c.Output)
 		if out.Format != results.CSV {
-			return out.Note(contents, "%s", describe(contents))
+			return out.Note(contents, "%s", describeContents(contents))
 		}
 		rows := out.Rows("PART", "COUNT")
 		for _, part := range partsOf(contents) {
@@ -75,8 +75,8 @@ func partsOf(c *offline.Contents) []contentPart {
 	return parts
 }
 
-// describe returns the contents as text.
-func describe(c *offline.Contents) string {
+// describeContents returns the contents as text.
+func describeContents(c *offline.Contents) string {
 	var text strings.Builder
 	fmt.Fprintln(&text, describeMoment(c.Offset, c.Time))
 	fmt.Fprintf(&text, "snapshot at offset %d, log with %s after it\n", c.Snapshot, results.Count(c.Entries, "entry"))

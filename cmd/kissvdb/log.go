@@ -9,10 +9,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/permission"
 )
 
-// newLogger returns a logger that writes messages of the given level and above to w.
-func newLogger(w io.Writer, level LogLevel, format LogFormat) *slog.Logger {
+// NewLogger returns a logger that writes messages of the given level and above to w.
+func NewLogger(w io.Writer, level LogLevel, format LogFormat) *slog.Logger {
 	options := slog.HandlerOptions{Level: slog.Level(level), ReplaceAttr: explainedAttr}
-	if format != logJSON {
+	if format != LogJSON {
 		return slog.New(slog.NewTextHandler(w, &options))
 	}
 	options.ReplaceAttr = readableAttr
@@ -28,11 +28,11 @@ func explainedAttr(_ []string, a slog.Attr) slog.Attr {
 }
 
 // readableAttr is the ReplaceAttr hook of the JSON log. It formats errors, durations and fmt.Stringer values as the
-// text log does, and gives levelCritical the name "CRITICAL".
+// text log does, and gives LevelCritical the name "CRITICAL".
 func readableAttr(_ []string, a slog.Attr) slog.Attr {
 	switch value := a.Value.Any().(type) {
 	case slog.Level:
-		if value == levelCritical {
+		if value == LevelCritical {
 			a.Value = slog.StringValue("CRITICAL")
 		}
 	case time.Duration:
@@ -47,8 +47,8 @@ func readableAttr(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// programLogger returns the logger for the messages of the process itself, labeled as the component "program". The
+// ProgramLogger returns the logger for the messages of the process itself, labeled as the component "program". The
 // components of a node add their own labels.
-func programLogger(to *slog.Logger, id NodeID) *slog.Logger {
+func ProgramLogger(to *slog.Logger, id NodeID) *slog.Logger {
 	return to.With("component", "program", "node", string(id))
 }

@@ -80,7 +80,7 @@ func TestJSONLogOfRefusedSettings(t *testing.T) {
 // TestJSONLogValues checks that the JSON log formats values as the text log does.
 func TestJSONLogValues(t *testing.T) {
 	var out output
-	newLogger(&out, 0, logJSON).With("component", "c", "node", "db1").Warn("m", "secret", Secret("hidden"), "took", 1500*time.Millisecond, "error", errors.New("a\nb"), "n", 7, "list", []string{"x"})
+	NewLogger(&out, 0, LogJSON).With("component", "c", "node", "db1").Warn("m", "secret", Secret("hidden"), "took", 1500*time.Millisecond, "error", errors.New("a\nb"), "n", 7, "list", []string{"x"})
 	line := jsonLog(t, out.String())[0]
 	if got := fmt.Sprint(line.Level, line.More); got != "WARNmap[error:a\nb list:[x] n:7 secret:[secret] took:1.5s]" {
 		t.Error(got)
@@ -100,7 +100,7 @@ func TestRustLog(t *testing.T) {
 		if code := p.Run(t.Context()); code != exitOK || !strings.Contains(out.String(), "\nLOGS\t"+tt.want+"\n") {
 			t.Errorf("%s %s: exit %d\n%s", tt.environ, tt.flags, code, &out)
 		}
-		if got := devLogLevel(newEnvironment(p.Environ)); got != tt.dev {
+		if got := devLogLevel(NewEnvironment(p.Environ)); got != tt.dev {
 			t.Errorf("%s: dev logs at %s, want %s", tt.environ, got, tt.dev)
 		}
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// mcpCommand serves the Model Context Protocol on the standard streams.
-type mcpCommand struct {
+// MCP serves the Model Context Protocol on the standard streams.
+type MCP struct {
 	Write     bool `help:"Also offer the tools put, delete and execute. Without it, nothing can be written."`
 	TokenFile Path `placeholder:"FILE" help:"File with the token to use instead of --api-key. It is read for each request, so that the token can be renewed."`
 	Cluster
 }
 
 // Help returns the long text of --help.
-func (*mcpCommand) Help() string {
+func (*MCP) Help() string {
 	return "The application of an AI agent starts this command, and speaks the Model Context Protocol with it on " +
 		"standard input and output. The agent can read all that the key or token allows. Example:\n\n" +
 		"  kissvdb mcp --endpoints http://localhost:9917 --token-file agent.token"
@@ -26,7 +26,7 @@ func (*mcpCommand) Help() string {
 
 // Run serves until the standard input ends. It starts even if the cluster is down, because applications start their
 // servers long before they use them.
-func (c *mcpCommand) Run(ctx context.Context, p *Program) error {
+func (c *MCP) Run(ctx context.Context, p *Program) error {
 	if _, err := c.credential(); err != nil {
 		return err
 	}
@@ -51,16 +51,16 @@ func (c *mcpCommand) Run(ctx context.Context, p *Program) error {
 }
 
 // credential returns the current token or API key. With a token file, it never falls back to the API key.
-func (c *mcpCommand) credential() (string, error) {
+func (c *MCP) credential() (string, error) {
 	if c.TokenFile == "" {
 		return string(c.APIKey), nil
 	}
 	text, err := os.ReadFile(string(c.TokenFile))
 	if err != nil {
-		return "", unusableFile("--token-file", err)
+		return "", UnusableFile("--token-file", err)
 	}
 	token := strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
-	if token == "" || strings.ContainsFunc(token, isControl) {
+	if token == "" || strings.ContainsFunc(token, IsControl) {
 		return "", usage.Invalid("--token-file", "must hold one token, as kissvdb token prints it")
 	}
 	return token, nil

@@ -16,8 +16,8 @@ import (
 const description = "A replicated store of keys, documents, vectors and SQL tables, " +
 	"with a resumable stream of every change, in one binary."
 
-func newParser(grammar any, env environment, stdout io.Writer, exit func(int)) (*kong.Kong, error) {
-	options := append(decoders(),
+func newParser(grammar any, env Environment, stdout io.Writer, exit func(int)) (*kong.Kong, error) {
+	options := append(Decoders(),
 		kong.Name("kissvdb"),
 		kong.Description(description),
 		kong.Writers(stdout, stdout),
@@ -32,7 +32,7 @@ func newParser(grammar any, env environment, stdout io.Writer, exit func(int)) (
 	if err != nil {
 		return nil, err
 	}
-	return parser, disableKongEnv(parser)
+	return parser, DisableKongEnv(parser)
 }
 
 // checkBindFlags refuses a command line with more than one --bind or --unsafe-bind flag. Either flag may be

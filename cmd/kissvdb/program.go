@@ -70,8 +70,8 @@ func terminalWidth(w io.Writer) int {
 	return int(size.Col)
 }
 
-// terminal returns w if it is a terminal, else nil.
-func terminal(w io.Writer) io.Writer {
+// ifTerminal returns w if it is a terminal, else nil.
+func ifTerminal(w io.Writer) io.Writer {
 	if isTerminal(w) {
 		return w
 	}
@@ -79,7 +79,7 @@ func terminal(w io.Writer) io.Writer {
 }
 
 // env returns the environment variables.
-func (p *Program) env() environment { return newEnvironment(p.Environ) }
+func (p *Program) env() Environment { return NewEnvironment(p.Environ) }
 
 // warn writes each warning to Stderr.
 func (p *Program) warn(warnings []string) {
@@ -90,7 +90,7 @@ func (p *Program) warn(warnings []string) {
 
 // offlineLogger returns the logger of the commands that open a node's data themselves.
 func (p *Program) offlineLogger() *slog.Logger {
-	return newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText)
+	return NewLogger(p.Stderr, LogLevel(slog.LevelWarn), LogText)
 }
 
 // notifyContext listens for the given signals and returns a child of ctx. When a signal s arrives, the child

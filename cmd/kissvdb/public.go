@@ -61,8 +61,8 @@ const ignoredPublic = "PUBLIC_RATE and TRUSTED_PROXIES are ignored, because PUBL
 // ignored reports whether any of the settings is given, although there is no public set.
 func (p *Public) ignored() bool { return p.PublicSQLSet == "" && *p != Public{} }
 
-// publicConfig returns nil if there is no public set. The settings must have passed checkPublic.
-func (p *Public) publicConfig() *api.Public {
+// PublicConfig returns nil if there is no public set. The settings must have passed AfterApply.
+func (p *Public) PublicConfig() *api.Public {
 	if p.PublicSQLSet == "" {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (p *Public) publicConfig() *api.Public {
 	return &api.Public{Set: p.PublicSQLSet, Rate: rate, TrustedProxies: proxies}
 }
 
-// variables returns the settings as environment variables, in the form NAME=value.
-func (p *Public) variables() []string {
+// Variables returns the settings as environment variables, in the form NAME=value.
+func (p *Public) Variables() []string {
 	return []string{"PUBLIC_SQL_SET=" + p.PublicSQLSet, "PUBLIC_RATE=" + p.PublicRate, "TRUSTED_PROXIES=" + p.TrustedProxies}
 }

@@ -43,21 +43,21 @@ func TestPublicRefusals(t *testing.T) {
 
 func TestPublicSettings(t *testing.T) {
 	s := settingsOf(t, publicEnviron())
-	if got := s.publicConfig(); got.Rate != (access.Rate{Requests: 20, Bytes: 1e6, Streams: 20}) || len(s.warnings()) > 0 {
-		t.Errorf("the defaults are %+v, with the warnings %q", got, s.warnings())
+	if got := s.PublicConfig(); got.Rate != (access.Rate{Requests: 20, Bytes: 1e6, Streams: 20}) || len(s.Warnings()) > 0 {
+		t.Errorf("the defaults are %+v, with the warnings %q", got, s.Warnings())
 	}
 	s = settingsOf(t, publicEnviron(`PUBLIC_RATE={"requests":5}`, "TRUSTED_PROXIES=10.0.0.0/8, ::1,::ffff:192.0.2.1"))
-	if got := fmt.Sprint(*s.publicConfig()); got != "{site {5 0 0} [10.0.0.0/8 ::1/128 192.0.2.1/32]}" {
+	if got := fmt.Sprint(*s.PublicConfig()); got != "{site {5 0 0} [10.0.0.0/8 ::1/128 192.0.2.1/32]}" {
 		t.Errorf("got %s", got)
 	}
-	if ofNode := settingsOf(t, publicEnviron(s.Public.variables()...)); ofNode.Public != s.Public {
+	if ofNode := settingsOf(t, publicEnviron(s.Public.Variables()...)); ofNode.Public != s.Public {
 		t.Errorf("dev would pass on %+v", ofNode.Public)
 	}
-	if s = settingsOf(t, publicEnviron("TRUSTED_PROXIES=0.0.0.0/0")); !slices.Contains(s.warnings(), wantAllTrusted) {
-		t.Errorf("with all addresses trusted, the warnings are %q", s.warnings())
+	if s = settingsOf(t, publicEnviron("TRUSTED_PROXIES=0.0.0.0/0")); !slices.Contains(s.Warnings(), wantAllTrusted) {
+		t.Errorf("with all addresses trusted, the warnings are %q", s.Warnings())
 	}
 	s = settingsOf(t, []string{"TRUSTED_PROXIES=*"})
-	if s.publicConfig() != nil || !slices.Contains(s.warnings(), wantIgnoredPublic) {
-		t.Errorf("without a set: %+v, with the warnings %q", s.publicConfig(), s.warnings())
+	if s.PublicConfig() != nil || !slices.Contains(s.Warnings(), wantIgnoredPublic) {
+		t.Errorf("without a set: %+v, with the warnings %q", s.PublicConfig(), s.Warnings())
 	}
 }

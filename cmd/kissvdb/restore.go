@@ -15,9 +15,9 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// restoreCommand creates the data directory of a new cluster from a backup, or from the data directory of a
+// Restore creates the data directory of a new cluster from a backup, or from the data directory of a
 // stopped node. With --into, it copies parts of the backup into a running cluster instead.
-type restoreCommand struct {
+type Restore struct {
 	Storage
 	Backups
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
@@ -39,7 +39,7 @@ type Moment struct {
 }
 
 // Help returns the long text of --help.
-func (*restoreCommand) Help() string {
+func (*Restore) Help() string {
 	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, " +
 		"then start the other nodes with empty folders. They copy the data. " +
 		"If the replay of the log gives other results than the cluster had, the restore fails " +
@@ -52,7 +52,7 @@ func (*restoreCommand) Help() string {
 }
 
 // Run restores the source to the data directory or, with --into, to a running cluster.
-func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
+func (c *Restore) Run(ctx context.Context, p *Program) error {
 	to, err := c.Moment.parse()
 	switch {
 	case err != nil:
@@ -74,9 +74,9 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return p.printer(c.Output).Note(skipped, "this node is not %s: nothing is restored", c.IfNode)
 	}
 	restored, err := offline.Restore(ctx, offline.Config{
-		Dir: string(c.DataDir), Events: c.eventConfig(), ApplyFailpoint: p.ApplyFailpoint,
+		Dir: string(c.DataDir), Events: c.EventConfig(), ApplyFailpoint: p.ApplyFailpoint,
 		Logger: p.offlineLogger(), AcceptDifferences: c.AcceptDifferences,
-	}, c.source(c.Source, p.Stdin), to)
+	}, c.ArchiveOrStdin(c.Source, p.Stdin), to)
 	switch {
 	case c.IfEmpty && errors.Is(err, offline.ErrNotEmpty):
 		return p.printer(c.Output).Note(skipped, "%s has data: nothing is restored", c.DataDir)

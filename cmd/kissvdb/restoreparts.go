@@ -57,7 +57,7 @@ type restoredPart struct {
 }
 
 // copyParts copies parts of the backup into a running cluster.
-func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.RestorePoint) error {
+func (c *Restore) copyParts(ctx context.Context, p *Program, to offline.RestorePoint) error {
 	restore, err := c.newRestore(p)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 	}
 	err = c.withTemp(p, c.Source, func(cfg offline.Config) error {
 		cfg.AcceptDifferences = c.AcceptDifferences
-		return offline.Read(ctx, cfg, c.source(c.Source, p.Stdin), to, func(from *offline.Data) error {
+		return offline.Read(ctx, cfg, c.ArchiveOrStdin(c.Source, p.Stdin), to, func(from *offline.Data) error {
 			all.Offset, all.Time, all.Complete = from.Offset, from.Time, from.Complete
 			all.Differences = from.Differences
 			return restore.Run(ctx, from)
@@ -122,7 +122,7 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 }
 
 // newRestore checks the flags, and returns the restore that they describe.
-func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
+func (c *Restore) newRestore(p *Program) (*transfer.Restore, error) {
 	switch {
 	case len(c.Only) == 0:
 		return nil, usage.Invalid("--only", "is required with --into: what to copy, such as doc/books,sql/orders")
@@ -130,7 +130,7 @@ func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
 		return nil, usage.Invalid("--into", "excludes --data-dir, --if-empty, --if-exists and --if-node")
 	}
 	restore := &transfer.Restore{
-		Overwrite: c.Overwrite, KeepOrphans: c.KeepOrphans, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr),
+		Overwrite: c.Overwrite, KeepOrphans: c.KeepOrphans, DryRun: c.DryRun, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}
 	for _, text := range c.Only {
 		pattern, err := transfer.ParsePattern(text)

@@ -46,7 +46,7 @@ func (p *Program) Run(ctx context.Context) int {
 		// The subprocess has already reported its own error.
 		return failed.Status
 	}
-	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(permission.Explain(err)), isControl), "; "))
+	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(permission.Explain(err)), IsControl), "; "))
 	code := exitCode(verb, err)
 	if code == exitUnavailable && ctx.Err() != nil {
 		// The command was interrupted, which does not mean that the cluster is unavailable.
@@ -59,12 +59,12 @@ func (p *Program) Run(ctx context.Context) int {
 // the line is JSON too, even if the other settings are invalid.
 func (p *Program) report(ctx context.Context, text string) {
 	serves := len(p.Args) == 0 || p.Args[0] == "serve" || strings.HasPrefix(p.Args[0], "-")
-	if !serves || p.rawSetting("log-format", "LOG_FORMAT") != string(logJSON) {
+	if !serves || p.rawSetting("log-format", "LOG_FORMAT") != string(LogJSON) {
 		fmt.Fprintf(p.Stderr, "kissvdb: %s\n", text)
 		return
 	}
 	id := NodeID(cmp.Or(p.rawSetting("node-id", "NODE_ID"), "n1"))
-	programLogger(newLogger(p.Stderr, 0, logJSON), id).Log(ctx, levelCritical, text)
+	ProgramLogger(NewLogger(p.Stderr, 0, LogJSON), id).Log(ctx, LevelCritical, text)
 }
 
 // rawSetting returns the unparsed value of a setting from its flag or else its environment variable. It
@@ -83,7 +83,7 @@ func (p *Program) rawSetting(flag, variable string) string {
 
 // parse parses the command line and the environment. It returns the selected command, or nil if it has
 // printed the help instead. Invalid input results in a one-line usage error.
-func parse(args []string, env environment, stdout io.Writer) (verb runner, err error) {
+func parse(args []string, env Environment, stdout io.Writer) (verb runner, err error) {
 	if len(args) == 1 && args[0] == "--version" {
 		// Accept the flag that users know from other programs.
 		args = []string{"version"}

@@ -35,7 +35,7 @@ const (
 )
 
 // resignTimeout is how long a transient node keeps trying to become a non-voter when it stops. A transient
-// node is a member of the cluster only while it runs; see Settings.transient. Before the leader can demote
+// node is a member of the cluster only while it runs; see Settings.Transient. Before the leader can demote
 // the node, it might have to remove members that have just failed, which takes up to 15 s.
 const resignTimeout = 20 * time.Second
 
@@ -46,7 +46,7 @@ const fullDiskPause = 5 * time.Second
 type Server struct {
 	Settings
 	Version string
-	Env     environment
+	Env     Environment
 	Stderr  io.Writer // receives the log
 
 	// NotifyContext returns a child of ctx that is canceled when ends returns true for one of the wanted signals.
@@ -63,14 +63,14 @@ type Server struct {
 // Run runs the node until ctx ends or the node fails. If the node's data is damaged, Run restarts the node,
 // which then copies the data from the other nodes. If the disk is too full to start the node, Run keeps trying.
 func (s *Server) Run(ctx context.Context) error {
-	if err := s.checkReachable(ctx); err != nil {
+	if err := s.CheckReachable(ctx); err != nil {
 		return err
 	}
-	base := newLogger(s.Stderr, s.Logs, s.LogFormat)
-	log := programLogger(base, s.NodeID)
+	base := NewLogger(s.Stderr, s.Logs, s.LogFormat)
+	log := ProgramLogger(base, s.NodeID)
 	// Libraries that use the standard log package write to this logger too.
 	slog.SetDefault(log)
-	for _, warning := range s.Env.warnings() {
+	for _, warning := range s.Env.Warnings() {
 		log.Warn(warning)
 	}
 	pair, err := s.apiKeyPair(log)
@@ -104,7 +104,7 @@ func (s *Server) Run(ctx context.Context) error {
 	cfg.Tracer, cfg.ApplyFailpoint, cfg.MemoryLimit = tracer, s.ApplyFailpoint, s.MemoryLimit
 	for {
 		apiCfg := s.apiConfig(base, pair, peerPair, files)
-		apiCfg.EmbedDisabled = s.Env.whyIgnored("EMBED_URL")
+		apiCfg.EmbedDisabled = s.Env.WhyIgnored("EMBED_URL")
 		apiCfg.Tracer = tracer
 		restart, err := s.serve(ctx, cfg, apiCfg, pair, manager)
 		if !restart {
@@ -157,7 +157,7 @@ func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 func (s *Server) serve(
 	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keypair.Pair, manager *systemd.Notifier,
 ) (restart bool, err error) {
-	log := programLogger(cfg.Logger, s.NodeID)
+	log := ProgramLogger(cfg.Logger, s.NodeID)
 	listener, err := s.listen(ctx)
 	if err != nil {
 		return false, err
@@ -173,7 +173,7 @@ func (s *Server) serve(
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(withTLS(listener, pair)) }()
 	s.logStart(log)
-	manager.Serving(strings.Join(s.advertised(), ","), n.Health.Live)
+	manager.Serving(strings.Join(s.Advertised(), ","), n.Health.Live)
 	handover, drain := handoverTimeout, time.Duration(s.DrainSecs)*time.Second
 	select {
 	case <-ctx.Done():
@@ -231,7 +231,7 @@ func withTLS(listener net.Listener, pair *keypair.Pair) net.Listener {
 }
 
 // leave tries in the background to make n a non-voter if n is transient. A transient node is a member of the
-// cluster only while it runs; see Settings.transient. The returned channel is closed once the attempt has
+// cluster only while it runs; see Settings.Transient. The returned channel is closed once the attempt has
 // ended and the drain period has passed.
 func leave(n *node.Node, drain time.Duration, log *slog.Logger) <-chan struct{} {
 	left, drained := make(chan struct{}), time.After(drain)
@@ -276,9 +276,9 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 func (s *Server) awaitOwnNames(
 	ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error),
 ) bool {
-	peerHost, _ := cmp.Or(s.ClusterBind, s.ClusterAddr).split()
+	peerHost, _ := cmp.Or(s.ClusterBind, s.ClusterAddr).Split()
 	for _, host := range []string{string(s.Bind), peerHost} {
-		for tries := 0; s.clustered() && net.ParseIP(host) == nil; tries++ {
+		for tries := 0; s.Clustered() && net.ParseIP(host) == nil; tries++ {
 			listener, err := listen("tcp", net.JoinHostPort(host, "0"))
 			if err == nil {
 				listener.Close()
@@ -305,7 +305,7 @@ func (s *Server) awaitOwnNames(
 // listen opens the port of the API. A host that cannot be resolved is a usage error; a
 // port that is in use is not.
 func (s *Server) listen(ctx context.Context) (net.Listener, error) {
-	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
+	resolving, cancel := context.WithTimeout(ctx, ResolveTimeout)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupHost(resolving, string(s.Bind)); err != nil {
 		return nil, usage.Invalid("BIND_ADDR (--bind)", err.Error())
@@ -325,7 +325,7 @@ func (s *Server) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	}
 	pair, err := keypair.Open(log, nil, string(s.TLSCert), string(s.TLSKey))
 	if err != nil {
-		return nil, unusableFile("TLS_CERT, TLS_KEY", err)
+		return nil, UnusableFile("TLS_CERT, TLS_KEY", err)
 	}
 	return pair, nil
 }
@@ -338,7 +338,7 @@ func (s *Server) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	check := func(credentials node.Credentials) error { return credentials.Check(string(s.NodeID)) }
 	pair, err := keypair.Open(log, check, string(s.ClusterTLSCert), string(s.ClusterTLSKey), string(s.ClusterTLSCA))
 	if err != nil {
-		return nil, unusableFile(peerTLS, err)
+		return nil, UnusableFile(PeerTLS, err)
 	}
 	return pair, nil
 }
@@ -346,10 +346,10 @@ func (s *Server) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 // logWarnings warns about settings that are convenient for tests but dangerous in
 // production.
 func (s *Server) logWarnings(log *slog.Logger) {
-	if !isLoopback(string(s.Bind)) {
+	if !IsLoopback(string(s.Bind)) {
 		log.Warn("the API is reachable from other machines: put it behind a proxy", "bind", s.Bind)
 	}
-	if !s.keyed() {
+	if !s.Keyed() {
 		log.Warn("the API requires no key: set RUSTKISS_API_KEY")
 	}
 	if s.InsecurePeers {
@@ -358,7 +358,7 @@ func (s *Server) logWarnings(log *slog.Logger) {
 	if s.DataDir == "" {
 		log.Warn("all data is in memory and will be lost when the node stops: set DATA_DIR")
 	}
-	for _, warn := range s.warnings() {
+	for _, warn := range s.Warnings() {
 		log.Warn(warn)
 	}
 }
@@ -366,14 +366,14 @@ func (s *Server) logWarnings(log *slog.Logger) {
 // logStart logs the node's URL, data directory, access mode and version.
 func (s *Server) logStart(log *slog.Logger) {
 	access := "open"
-	if s.keyed() {
+	if s.Keyed() {
 		access = "key"
 	}
 	data := string(s.DataDir)
 	if data == "" {
 		data = "memory"
 	}
-	log.Info("serving", "url", strings.Join(s.advertised(), ","), "data", data, "access", access, "version", s.Version)
+	log.Info("serving", "url", strings.Join(s.Advertised(), ","), "data", data, "access", access, "version", s.Version)
 }
 
 // hasTerminal reports whether this process has a controlling terminal.

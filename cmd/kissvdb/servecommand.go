@@ -2,18 +2,18 @@ package main
 
 import "context"
 
-// serveCommand runs a node.
-type serveCommand struct {
+// Serve runs a node.
+type Serve struct {
 	Settings
 }
 
 // Help returns the long text of --help.
-func (*serveCommand) Help() string {
+func (*Serve) Help() string {
 	return "Example:\n\n  kissvdb serve --data-dir data --sqlite-enabled"
 }
 
 // Run runs the node until ctx ends, the node fails, or the "kissvdb dev" to which it belongs stops.
-func (c *serveCommand) Run(ctx context.Context, p *Program) error {
+func (c *Serve) Run(ctx context.Context, p *Program) error {
 	s := &Server{
 		Settings: c.Settings, Version: version, Env: p.env(), Stderr: p.Stderr,
 		NotifyContext: p.notifyContext, ApplyFailpoint: p.ApplyFailpoint,

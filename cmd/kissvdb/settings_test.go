@@ -22,11 +22,11 @@ var update = flag.Bool("update", false, "rewrite the golden files and docs/SETTI
 // settingsOf parses a command line that must be valid.
 func settingsOf(t *testing.T, environ []string, args ...string) Settings {
 	t.Helper()
-	verb, err := parse(args, newEnvironment(environ), io.Discard)
+	verb, err := parse(args, NewEnvironment(environ), io.Discard)
 	if err != nil {
 		t.Fatalf("parse %q with %q: %v", args, environ, err)
 	}
-	return verb.(*serveCommand).Settings
+	return verb.(*Serve).Settings
 }
 
 // refusal runs a program that must exit with a usage error, and returns the message.
@@ -319,16 +319,16 @@ func TestLegacyNames(t *testing.T) {
 // TestSettingWarnings checks that each setting that is accepted but would not work as intended causes a
 // warning that names it, and that the defaults cause no warning.
 func TestSettingWarnings(t *testing.T) {
-	if doubts := new(settingsOf(t, nil)).warnings(); len(doubts) > 0 {
+	if doubts := new(settingsOf(t, nil)).Warnings(); len(doubts) > 0 {
 		t.Errorf("the defaults: %q", doubts)
 	}
 	for _, pair := range []string{"WAL_SEGMENT_MAX_BYTES=10", `API_KEY="x"`, "MAX_JSON_BYTES=20000000", "REQUEST_TIMEOUT_SECS=1"} {
 		s := settingsOf(t, []string{pair})
 		name, _, _ := strings.Cut(pair, "=")
-		if doubts := s.warnings(); len(doubts) != 1 || !strings.Contains(doubts[0], name) {
+		if doubts := s.Warnings(); len(doubts) != 1 || !strings.Contains(doubts[0], name) {
 			t.Errorf("%s: %q", pair, doubts)
 		}
-		if least := s.eventConfig().SegmentBytes; least < 1<<10 {
+		if least := s.EventConfig().SegmentBytes; least < 1<<10 {
 			t.Errorf("%s: segments of %d bytes", pair, least)
 		}
 	}
@@ -353,7 +353,7 @@ func TestEverySetting(t *testing.T) {
 // TestVariablesOfPlainTexts checks that environment variables also set the flags of type string, which kong
 // parses without a custom decoder.
 func TestVariablesOfPlainTexts(t *testing.T) {
-	parser, err := newParser(&commandLine{}, newEnvironment([]string{"AWS_ENDPOINT_URL=http://s3", "KISSVDB_ENDPOINTS=http://n1"}), io.Discard, func(int) {})
+	parser, err := newParser(&commandLine{}, NewEnvironment([]string{"AWS_ENDPOINT_URL=http://s3", "KISSVDB_ENDPOINTS=http://n1"}), io.Discard, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

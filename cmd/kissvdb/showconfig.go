@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// configCommand prints the settings that serve would use with the same flags and environment.
-type configCommand struct {
+// ShowConfig prints the settings that serve would use with the same flags and environment.
+type ShowConfig struct {
 	Settings
 	Output results.Format `short:"o" help:"How to print them."`
 
@@ -19,14 +19,14 @@ type configCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*configCommand) Help() string {
+func (*ShowConfig) Help() string {
 	return "Takes the flags and variables of kissvdb serve, and says where each value comes from. " +
 		"Fails if serve would refuse them. Example:\n\n" +
 		"  kissvdb config --port 9927"
 }
 
 // AfterApply implements kong.AfterApply.
-func (c *configCommand) AfterApply(ctx *kong.Context) error {
+func (c *ShowConfig) AfterApply(ctx *kong.Context) error {
 	c.parsed = ctx
 	return nil
 }
@@ -41,8 +41,8 @@ type setting struct {
 }
 
 // Run prints each setting with its value and source.
-func (c *configCommand) Run(_ context.Context, p *Program) error {
-	p.warn(slices.Concat(c.warnings(), p.env().warnings()))
+func (c *ShowConfig) Run(_ context.Context, p *Program) error {
+	p.warn(slices.Concat(c.Warnings(), p.env().Warnings()))
 	out := p.printer(c.Output)
 	rows := out.Rows("SETTING", "VALUE", "SOURCE")
 	for _, flag := range c.parsed.Selected().Flags {
@@ -52,7 +52,7 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 		}
 		s := setting{
 			Flag:   "--" + flag.Name,
-			Value:  c.effective(flag),
+			Value:  c.Effective(flag),
 			Source: c.source(flag, p.env()),
 		}
 		if len(flag.Envs) > 0 {
@@ -66,7 +66,7 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 }
 
 // source returns where the value of a flag comes from.
-func (c *configCommand) source(flag *kong.Flag, env environment) string {
+func (c *ShowConfig) source(flag *kong.Flag, env Environment) string {
 	source := "default"
 	for _, element := range c.parsed.Path {
 		if element.Flag != flag {

@@ -80,8 +80,8 @@ const ignoredSignIn = "OIDC_ISSUER, OIDC_AUDIENCE, OIDC_JWKS_URL and OIDC_RATE a
 // ignored reports whether any of the settings is given, although sign-in is off.
 func (s *SignIn) ignored() bool { return s.OIDCSQLSet == "" && *s != SignIn{} }
 
-// signInConfig returns nil if sign-in is off. The settings must have passed checkSignIn.
-func (s *SignIn) signInConfig() *api.SignIn {
+// SignInConfig returns nil if sign-in is off. The settings must have passed AfterApply.
+func (s *SignIn) SignInConfig() *api.SignIn {
 	if s.OIDCSQLSet == "" {
 		return nil
 	}
@@ -90,8 +90,8 @@ func (s *SignIn) signInConfig() *api.SignIn {
 	return &api.SignIn{Source: source, Audience: s.OIDCAudience, Set: s.OIDCSQLSet, Rate: rate}
 }
 
-// variables returns the settings as environment variables, in the form NAME=value.
-func (s *SignIn) variables() []string {
+// Variables returns the settings as environment variables, in the form NAME=value.
+func (s *SignIn) Variables() []string {
 	return []string{
 		"OIDC_SQL_SET=" + s.OIDCSQLSet, "OIDC_ISSUER=" + s.OIDCIssuer, "OIDC_AUDIENCE=" + s.OIDCAudience,
 		"OIDC_JWKS_URL=" + s.OIDCKeysURL, "OIDC_RATE=" + s.OIDCRate,

@@ -43,18 +43,18 @@ func TestSignInRefusals(t *testing.T) {
 
 func TestSignInSettings(t *testing.T) {
 	s := settingsOf(t, signInEnviron())
-	if got := s.signInConfig(); got.Rate != (access.Rate{Requests: 50, Bytes: 1e6, Streams: 20}) || len(s.warnings()) > 0 {
-		t.Errorf("the defaults are %+v, with the warnings %q", got, s.warnings())
+	if got := s.SignInConfig(); got.Rate != (access.Rate{Requests: 50, Bytes: 1e6, Streams: 20}) || len(s.Warnings()) > 0 {
+		t.Errorf("the defaults are %+v, with the warnings %q", got, s.Warnings())
 	}
 	s = settingsOf(t, signInEnviron(`OIDC_RATE={"requests":5}`, "OIDC_ISSUER=urn:login", "OIDC_JWKS_URL=http://localhost/keys"))
-	if got := s.signInConfig(); got.Rate != (access.Rate{Requests: 5}) || got.KeysURL == "" {
+	if got := s.SignInConfig(); got.Rate != (access.Rate{Requests: 5}) || got.KeysURL == "" {
 		t.Errorf("got %+v", got)
 	}
-	if ofNode := settingsOf(t, signInEnviron(s.SignIn.variables()...)); ofNode.SignIn != s.SignIn {
+	if ofNode := settingsOf(t, signInEnviron(s.SignIn.Variables()...)); ofNode.SignIn != s.SignIn {
 		t.Errorf("dev would pass on %+v", ofNode.SignIn)
 	}
 	s = settingsOf(t, []string{"OIDC_ISSUER=of another program", "OIDC_RATE=fast"})
-	if s.signInConfig() != nil || !slices.Contains(s.warnings(), wantIgnoredSignIn) {
-		t.Errorf("without a set: %+v, with the warnings %q", s.signInConfig(), s.warnings())
+	if s.SignInConfig() != nil || !slices.Contains(s.Warnings(), wantIgnoredSignIn) {
+		t.Errorf("without a set: %+v, with the warnings %q", s.SignInConfig(), s.Warnings())
 	}
 }

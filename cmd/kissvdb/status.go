@@ -14,8 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// statusCommand prints the local node's view of the cluster.
-type statusCommand struct {
+// Status prints the local node's view of the cluster.
+type Status struct {
 	Cluster
 	Output results.Format `short:"o" default:"table" help:"How to print them: json is the answer of GET /v1/cluster, and jsonl has a node in each line."`
 	JSON   bool           `name:"json" help:"The same as -o json."`
@@ -23,12 +23,12 @@ type statusCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*statusCommand) Help() string {
+func (*Status) Help() string {
 	return "Example:\n\n  kissvdb status --endpoints db1:9917,db2:9917"
 }
 
 // Run prints the status of the cluster. It fails if the node does not respond.
-func (c *statusCommand) Run(ctx context.Context, p *Program) error {
+func (c *Status) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(-1)
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (c *statusCommand) Run(ctx context.Context, p *Program) error {
 }
 
 // printJSON prints the response to GET /v1/cluster, either whole or as one member per line.
-func (c *statusCommand) printJSON(ctx context.Context, out *results.Printer, node *client.Client) error {
+func (c *Status) printJSON(ctx context.Context, out *results.Printer, node *client.Client) error {
 	var answer json.RawMessage
 	if err := node.Call(ctx, http.MethodGet, "/v1/cluster", nil, &answer); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 // tempDirs returns the directories that may hold temporary files, in order of preference. There are several,
 // because a container's /tmp may be missing or read-only.
-func tempDirs(env environment) []string {
+func tempDirs(env Environment) []string {
 	dirs := []string{os.TempDir(), "/var/tmp", env["DATA_DIR"], ".", "/dev/shm"}
 	return slices.DeleteFunc(dirs, func(dir string) bool { return dir == "" })
 }
@@ -20,7 +20,7 @@ func tempDirs(env environment) []string {
 // useWritableTemp makes the first writable directory of tempDirs the temporary directory of the process. It sets
 // TMPDIR, because SQLite creates temporary files too. If no directory is writable, it changes nothing, so that only
 // the commands that need a temporary file fail.
-func useWritableTemp(env environment) error {
+func useWritableTemp(env Environment) error {
 	for _, dir := range tempDirs(env) {
 		probe, err := os.MkdirTemp(dir, "kissvdb-probe-")
 		if err != nil {
@@ -55,7 +55,7 @@ func (s *Scratch) withTemp(p *Program, source BackupTarget, read func(offline.Co
 
 // createTemp creates the directory for the temporary copy of the data. Without --temp it tries tempDirs,
 // and skips any directory inside source.
-func (s *Scratch) createTemp(env environment, source BackupTarget) (string, error) {
+func (s *Scratch) createTemp(env Environment, source BackupTarget) (string, error) {
 	const pattern = "kissvdb-backup-"
 	if s.Temp != "" {
 		return os.MkdirTemp(string(s.Temp), pattern)

@@ -17,8 +17,8 @@ import (
 // maxProxiedToken is the length of the longest token whose header line fits into nginx's default buffer.
 const maxProxiedToken = 8<<10 - len("Authorization: Bearer \r\n")
 
-// tokenCommand signs an access token locally, without contacting a node.
-type tokenCommand struct {
+// Token signs an access token locally, without contacting a node.
+type Token struct {
 	Expires time.Duration `default:"12h" help:"How long the token is valid."`
 	Read    []Pattern     `placeholder:"RESOURCE" help:"What its bearer may read."`
 	Write   []Pattern     `placeholder:"RESOURCE" help:"What its bearer may read and write."`
@@ -40,7 +40,7 @@ type tokenCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*tokenCommand) Help() string {
+func (*Token) Help() string {
 	return `Prints a token that gives access to a part of the data. Sign it with the same key as the nodes have.
 
 RESOURCE is state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster or metrics. A * at its end stands for any text, and alone for everything. Write names as in a URL: a comma is %2C.
@@ -55,7 +55,7 @@ RULE is doc/COLLECTION or vector/COLLECTION, some of read, create, update and de
 }
 
 // Run signs the token and prints it.
-func (c *tokenCommand) Run(_ context.Context, p *Program) error {
+func (c *Token) Run(_ context.Context, p *Program) error {
 	setting, key := "TOKEN_KEY (--token-key)", cmp.Or(c.TokenKey, c.APIKey)
 	if c.TokenKey == "" {
 		setting = "RUSTKISS_API_KEY (--api-key)"
@@ -68,7 +68,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	case key == "":
 		return usage.Invalid(setting, "is not set: use the same key as the nodes")
 	case len(key) < access.MinKey:
-		return usage.Invalid(setting, shortKey(key))
+		return usage.Invalid(setting, ShortKey(key))
 	}
 	sql, err := c.sqlClaim()
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 }
 
 // sqlClaim returns the claim that --sql-set, --statement and --sql-params describe, or the zero value if none is set.
-func (c *tokenCommand) sqlClaim() (claim access.SQLClaim, err error) {
+func (c *Token) sqlClaim() (claim access.SQLClaim, err error) {
 	switch hasSet, hasStatements := c.SQLSet != "", len(c.Statement) > 0; {
 	case !hasSet && !hasStatements && c.SQLParams == "":
 		return claim, nil
@@ -121,7 +121,7 @@ func (c *tokenCommand) sqlClaim() (claim access.SQLClaim, err error) {
 }
 
 // withStatements returns claim with the statements of --statement.
-func (c *tokenCommand) withStatements(claim access.SQLClaim) (access.SQLClaim, error) {
+func (c *Token) withStatements(claim access.SQLClaim) (access.SQLClaim, error) {
 	claim.Statements = map[string]string{}
 	for _, text := range c.Statement {
 		name, sql, ok := strings.Cut(text, "=")

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// exportCommand writes data of a running cluster to a file that other programs read.
-type exportCommand struct {
+// Export writes data of a running cluster to a file that other programs read.
+type Export struct {
 	Cluster
 	From    string `arg:"" help:"What to export: state (all keys), doc/NAME (documents), vector/NAME (vectors), sql (the whole SQL database) or sql/TABLE."`
 	Output  Path   `short:"o" default:"-" placeholder:"FILE" help:"File to write. An existing one is replaced once the export is complete. Without it, the standard output is used."`
@@ -23,14 +23,14 @@ type exportCommand struct {
 }
 
 // Help returns the long text of --help.
-func (*exportCommand) Help() string {
+func (*Export) Help() string {
 	return "Asks the node on this machine. kissvdb import reads the file back. Examples:\n\n" +
 		"  kissvdb export doc/books -o books.csv\n" +
 		"  kissvdb export state > keys.jsonl"
 }
 
 // Run exports the data. If the output is a file, it also prints how many rows were written.
-func (c *exportCommand) Run(ctx context.Context, p *Program) error {
+func (c *Export) Run(ctx context.Context, p *Program) error {
 	if err := useWritableTemp(p.env()); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 	defer node.Close()
 	rows, err := (&transfer.Export{
 		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format,
-		Dialect: c.Dialect, Plain: c.Plain, Report: p.Stderr, Bar: terminal(p.Stderr),
+		Dialect: c.Dialect, Plain: c.Plain, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
 	if endedEarly(err) || c.Output == "-" {
 		return err
@@ -56,8 +56,8 @@ func endedEarly(err error) bool {
 	return err != nil && !errors.As(err, &incomplete)
 }
 
-// importCommand loads the contents of a file, or a folder of texts, into a running cluster.
-type importCommand struct {
+// Import loads the contents of a file, or a folder of texts, into a running cluster.
+type Import struct {
 	Cluster
 	Into string `arg:"" help:"Where to import to: state (keys), doc/NAME (documents), vector/NAME (vectors), sql (a whole SQL database) or sql/TABLE."`
 	File Path   `arg:"" help:"File to read, or - for standard input. It may be compressed with gzip, zstd or bzip2. For doc/NAME, also a folder of texts."`
@@ -93,7 +93,7 @@ type FileFlags struct {
 }
 
 // Help returns the long text of --help.
-func (*importCommand) Help() string {
+func (*Import) Help() string {
 	return "Asks the node on this machine. Existing data with the same ids is replaced, but not rows of SQL tables. " +
 		"The options are needed only if the file does not tell by itself. " +
 		"Rows that are rejected are reported with their line, the others are written, and the exit code is 1.\n\n" +
@@ -105,7 +105,7 @@ func (*importCommand) Help() string {
 }
 
 // Run imports the file or the folder, and prints a summary.
-func (c *importCommand) Run(ctx context.Context, p *Program) error {
+func (c *Import) Run(ctx context.Context, p *Program) error {
 	info, err := os.Stat(string(c.File))
 	switch {
 	case c.File != "-" && err == nil && info.IsDir():
@@ -119,7 +119,7 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 }
 
 // importFolder fails if any file was not stored.
-func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
+func (c *Import) importFolder(ctx context.Context, p *Program) error {
 	if c.FileFlags != (FileFlags{}) && strings.HasPrefix(c.Into, "doc/") {
 		return usage.Invalid(string(c.File), "is a folder, which takes --source, --prune and --encoding, but no flags for files")
 	}
@@ -130,7 +130,7 @@ func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
 	defer node.Close()
 	done, err := (&transfer.FolderImport{
 		Client: node, Into: c.Into, Folder: string(c.File), Source: c.Source, Encoding: c.Encoding, Prune: c.Prune,
-		Report: p.Stderr, Bar: terminal(p.Stderr),
+		Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
 	if done == (transfer.FolderResult{}) {
 		return err
@@ -141,7 +141,7 @@ func (c *importCommand) importFolder(ctx context.Context, p *Program) error {
 }
 
 // importFile fails if any row was rejected.
-func (c *importCommand) importFile(ctx context.Context, p *Program) error {
+func (c *Import) importFile(ctx context.Context, p *Program) error {
 	if err := useWritableTemp(p.env()); err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (c *importCommand) importFile(ctx context.Context, p *Program) error {
 		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
 		Records: c.Records, VectorColumn: c.VectorColumn, ExtendedJSON: c.ExtendedJSON, Null: c.Null,
 		SkipExisting: c.SkipExisting, KeepOrphans: c.KeepOrphans,
-		Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
+		Resume: c.Resume, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
 	if endedEarly(err) && done.Written == 0 {
 		return err

@@ -23,7 +23,7 @@ type nodeAsker interface {
 
 func (c *Cluster) asks() ([]string, string) { return c.urls(), startOrName }
 
-func (c *healthCommand) asks() ([]string, string) {
+func (c *Health) asks() ([]string, string) {
 	return []string{c.url()}, "--port (PORT) names another node, and kissvdb serve starts a node"
 }
 

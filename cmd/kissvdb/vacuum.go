@@ -13,16 +13,16 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// vacuumCommand reclaims the space of deleted vectors in a collection, either on all nodes of a running
+// Vacuum reclaims the space of deleted vectors in a collection, either on all nodes of a running
 // cluster or in the data directory of a stopped node.
-type vacuumCommand struct {
+type Vacuum struct {
 	Cluster
 	Storage
 	Collection Collection `required:"" placeholder:"NAME" help:"Name of the collection."`
 }
 
 // Help returns the long text of --help.
-func (*vacuumCommand) Help() string {
+func (*Vacuum) Help() string {
 	return "Asks the nodes in --endpoints, or else the node on this machine, and all nodes run it. " +
 		"--data-dir, --port and --bind override KISSVDB_ENDPOINTS. " +
 		"Without endpoints, it works on --data-dir directly if no node is running here. " +
@@ -31,7 +31,7 @@ func (*vacuumCommand) Help() string {
 }
 
 // AfterApply lets --data-dir override KISSVDB_ENDPOINTS, as --port and --bind do.
-func (c *vacuumCommand) AfterApply(ctx *kong.Context) error {
+func (c *Vacuum) AfterApply(ctx *kong.Context) error {
 	if countFlags(ctx, "data-dir") > 0 {
 		if countFlags(ctx, "endpoints") > 0 {
 			return usage.Invalid("--endpoints, --data-dir", "give one of them")
@@ -44,7 +44,7 @@ func (c *vacuumCommand) AfterApply(ctx *kong.Context) error {
 // connect returns a client, which the caller must close. If the user has specified a data directory and no
 // endpoints, the client talks only to the local node. It then does not fall back to another node of a
 // "kissvdb dev" cluster.
-func (c *vacuumCommand) connect() (*client.Client, error) {
+func (c *Vacuum) connect() (*client.Client, error) {
 	if len(c.Endpoints) == 0 && c.DataDir != "" {
 		return c.openAt(c.url(), -1)
 	}
@@ -53,7 +53,7 @@ func (c *vacuumCommand) connect() (*client.Client, error) {
 
 // Run vacuums the collection and prints how many bytes the contacted node reclaimed. It sets no timeout,
 // because the node enforces REQUEST_TIMEOUT_SECS.
-func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
+func (c *Vacuum) Run(ctx context.Context, p *Program) error {
 	node, err := c.connect()
 	if err != nil {
 		return err
@@ -74,10 +74,10 @@ func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
 }
 
 // offline vacuums the data of a node that is not running.
-func (c *vacuumCommand) offline(ctx context.Context, p *Program) (reclaimed int64, err error) {
+func (c *Vacuum) offline(ctx context.Context, p *Program) (reclaimed int64, err error) {
 	return offline.Vacuum(ctx, offline.Config{
 		Dir:    string(c.DataDir),
-		Events: c.eventConfig(),
+		Events: c.EventConfig(),
 		Logger: p.offlineLogger(),
 	}, string(c.Collection))
 }

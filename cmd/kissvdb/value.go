@@ -18,7 +18,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// These are the types of settings. Each has a function, listed in decoders, that parses the text of a flag
+// These are the types of settings. Each has a function, listed in Decoders, that parses the text of a flag
 // or an environment variable. An empty value means that the setting is unset.
 type (
 	// Path is the name of a file or directory.
@@ -80,19 +80,19 @@ const (
 	maxSetting = 4096
 )
 
-// levelCritical is for errors that end the process.
-const levelCritical = slog.LevelError + 4
+// LevelCritical is for errors that end the process.
+const LevelCritical = slog.LevelError + 4
 
 // logLevels are the names of the levels.
 var logLevels = map[slog.Level]string{
-	slog.LevelInfo: "info", slog.LevelWarn: "warning", slog.LevelError: "error", levelCritical: "critical",
+	slog.LevelInfo: "info", slog.LevelWarn: "warning", slog.LevelError: "error", LevelCritical: "critical",
 }
 
 // parsePath parses a file name. It refuses a name with surrounding quotes or spaces, a leading ~ or a
 // $variable, because the user probably expected a shell to expand it. Such a name is accepted if a file
 // with exactly that name exists.
 func parsePath(text string, _ *kong.Tag) (Path, error) {
-	if strings.ContainsFunc(text, isControl) {
+	if strings.ContainsFunc(text, IsControl) {
 		return "", errors.New("holds a control character")
 	}
 	if len(text) > maxSetting {
@@ -111,7 +111,7 @@ func parsePath(text string, _ *kong.Tag) (Path, error) {
 	}
 	if wrong != "" {
 		if _, err := os.Lstat(text); err != nil {
-			return "", fmt.Errorf("%s %s (if the name is intended, create it first)", quoteValue(text), wrong)
+			return "", fmt.Errorf("%s %s (if the name is intended, create it first)", Quote(text), wrong)
 		}
 	}
 	return Path(text), nil
@@ -121,7 +121,7 @@ func parsePath(text string, _ *kong.Tag) (Path, error) {
 func namesVariable(text string) bool {
 	return slices.ContainsFunc(strings.Split(text, "$")[1:], func(rest string) bool {
 		return rest != "" &&
-			(rest[0] == '{' || rest[0] == '(' || rest[0] != '.' && rest[0] != '-' && isNameByte(rune(rest[0])))
+			(rest[0] == '{' || rest[0] == '(' || rest[0] != '.' && rest[0] != '-' && IsNameByte(rune(rest[0])))
 	})
 }
 
@@ -152,10 +152,10 @@ func parseWhole(text string, tag *kong.Tag) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if errors.Is(err, strconv.ErrSyntax) {
-		return 0, fmt.Errorf("%s is not a whole number", quoteValue(text))
+		return 0, fmt.Errorf("%s is not a whole number", Quote(text))
 	}
 	if err != nil || n < low || n > high {
-		return 0, fmt.Errorf("%s is out of range, %d to %d", quoteValue(text), low, high)
+		return 0, fmt.Errorf("%s is out of range, %d to %d", Quote(text), low, high)
 	}
 	return n, nil
 }
@@ -180,7 +180,7 @@ func parseSwitch(text string, _ *kong.Tag) (bool, error) {
 	case "0", "false", "off", "":
 		return false, nil
 	}
-	return false, fmt.Errorf("%s is not one of 1, true, on, 0, false, off", quoteValue(text))
+	return false, fmt.Errorf("%s is not one of 1, true, on, 0, false, off", Quote(text))
 }
 
 func parseHost(text string, _ *kong.Tag) (Host, error) {
@@ -195,7 +195,7 @@ func parseHost(text string, _ *kong.Tag) (Host, error) {
 		return Host(bare), nil
 	}
 	if !isHostName(text) {
-		return "", fmt.Errorf("%s is not a valid IP address or host name", quoteValue(text))
+		return "", fmt.Errorf("%s is not a valid IP address or host name", Quote(text))
 	}
 	return Host(text), nil
 }
@@ -206,7 +206,7 @@ func parseHostPort(text string, tag *kong.Tag) (HostPort, error) {
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil || host == "" {
-		return "", fmt.Errorf("%s is not HOST:PORT", quoteValue(text))
+		return "", fmt.Errorf("%s is not HOST:PORT", Quote(text))
 	}
 	parsed, err := parseHost(host, tag)
 	if err != nil {
@@ -214,7 +214,7 @@ func parseHostPort(text string, tag *kong.Tag) (HostPort, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
-		return "", fmt.Errorf("%s must have a port from 1 to 65535", quoteValue(text))
+		return "", fmt.Errorf("%s must have a port from 1 to 65535", Quote(text))
 	}
 	return HostPort(net.JoinHostPort(string(parsed), strconv.FormatUint(n, 10))), nil
 }
@@ -235,8 +235,8 @@ func checkName(text string, maxLen int) error {
 	if len(text) > maxLen {
 		return fmt.Errorf("is longer than %d bytes", maxLen)
 	}
-	if strings.ContainsFunc(text, func(r rune) bool { return !isNameByte(r) }) || strings.HasPrefix(text, ".") {
-		return fmt.Errorf("%s may hold only A-Z a-z 0-9 _ . - and no leading dot", quoteValue(text))
+	if strings.ContainsFunc(text, func(r rune) bool { return !IsNameByte(r) }) || strings.HasPrefix(text, ".") {
+		return fmt.Errorf("%s may hold only A-Z a-z 0-9 _ . - and no leading dot", Quote(text))
 	}
 	return nil
 }
@@ -246,7 +246,7 @@ func parseURLs(text string, _ *kong.Tag) (AdvertisedURLs, error) {
 	for _, part := range split(text) {
 		u, err := url.Parse(part)
 		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" {
-			return nil, fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", quoteValue(part))
+			return nil, fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", Quote(part))
 		}
 		if u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 			return nil, errors.New("may hold a scheme, a host and a port only")
@@ -259,8 +259,8 @@ func parseURLs(text string, _ *kong.Tag) (AdvertisedURLs, error) {
 	return urls, nil
 }
 
-// parseEndpoints parses a comma-separated list of node URLs. The scheme defaults to http.
-func parseEndpoints(text string, tag *kong.Tag) (Endpoints, error) {
+// ParseEndpoints parses a comma-separated list of node URLs. The scheme defaults to http.
+func ParseEndpoints(text string, tag *kong.Tag) (Endpoints, error) {
 	nodes := split(text)
 	for i, node := range nodes {
 		if !strings.Contains(node, "://") {
@@ -274,8 +274,8 @@ func parseEndpoints(text string, tag *kong.Tag) (Endpoints, error) {
 // longUnit matches a number of days or weeks in a duration.
 var longUnit = regexp.MustCompile(`[\d.]+[dw]`)
 
-// parseDuration is like time.ParseDuration, with the units d (24 hours) and w (7 days).
-func parseDuration(text string, _ *kong.Tag) (time.Duration, error) {
+// ParseDuration is like time.ParseDuration, with the units d (24 hours) and w (7 days).
+func ParseDuration(text string, _ *kong.Tag) (time.Duration, error) {
 	d, err := time.ParseDuration(longUnit.ReplaceAllStringFunc(text, func(part string) string {
 		days, err := strconv.ParseFloat(part[:len(part)-1], 64)
 		if err != nil {
@@ -290,7 +290,7 @@ func parseDuration(text string, _ *kong.Tag) (time.Duration, error) {
 		return 0, errors.New("must not be negative")
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%s is not a duration such as 500ms, 90s, 15m, 1h30m, 7d or 2w", quoteValue(text))
+		return 0, fmt.Errorf("%s is not a duration such as 500ms, 90s, 15m, 1h30m, 7d or 2w", Quote(text))
 	}
 	return d, nil
 }
@@ -300,7 +300,7 @@ func parseOrigins(text string, _ *kong.Tag) (Origins, error) {
 	for _, part := range split(text) {
 		u, err := url.Parse(part)
 		if part != "*" && (err != nil || u.Scheme == "" || u.Host == "" || u.Scheme+"://"+u.Host != part) {
-			return nil, fmt.Errorf("%s is not an origin such as https://app.example.com", quoteValue(part))
+			return nil, fmt.Errorf("%s is not an origin such as https://app.example.com", Quote(part))
 		}
 		origins = append(origins, part)
 	}
@@ -315,7 +315,7 @@ func parseMembers(text string, tag *kong.Tag) (Members, error) {
 			return nil, err
 		}
 		if address == "" {
-			return nil, fmt.Errorf("%s has an empty entry", quoteValue(text))
+			return nil, fmt.Errorf("%s has an empty entry", Quote(text))
 		}
 		members = append(members, address)
 	}
@@ -334,7 +334,7 @@ func parsePeers(text string, tag *kong.Tag) (Peers, error) {
 		}
 		for _, other := range peers {
 			if other.ID == peer.ID || other.Address == peer.Address {
-				return nil, fmt.Errorf("names %s twice", quoteValue(part))
+				return nil, fmt.Errorf("names %s twice", Quote(part))
 			}
 		}
 		peers = append(peers, peer)
@@ -348,7 +348,7 @@ func parsePeers(text string, tag *kong.Tag) (Peers, error) {
 func parsePeer(text string, tag *kong.Tag) (Peer, error) {
 	id, address, found := strings.Cut(text, "=")
 	if !found || id == "" || address == "" {
-		return Peer{}, fmt.Errorf("%s is not ID=HOST:PORT", quoteValue(text))
+		return Peer{}, fmt.Errorf("%s is not ID=HOST:PORT", Quote(text))
 	}
 	var peer Peer
 	var err error
@@ -365,20 +365,20 @@ func parseLogLevel(text string, _ *kong.Tag) (LogLevel, error) {
 			return LogLevel(level), nil
 		}
 	}
-	return 0, fmt.Errorf("%s is not one of info, warning, error, critical", quoteValue(text))
+	return 0, fmt.Errorf("%s is not one of info, warning, error, critical", Quote(text))
 }
 
 // The formats of the log.
 const (
-	logText LogFormat = "text"
-	logJSON LogFormat = "json"
+	LogText LogFormat = "text"
+	LogJSON LogFormat = "json"
 )
 
 func parseLogFormat(text string, _ *kong.Tag) (LogFormat, error) {
-	if format := LogFormat(text); format == logText || format == logJSON {
+	if format := LogFormat(text); format == LogText || format == LogJSON {
 		return format, nil
 	}
-	return "", fmt.Errorf("%s is not one of text, json", quoteValue(text))
+	return "", fmt.Errorf("%s is not one of text, json", Quote(text))
 }
 
 // parseHeaders parses NAME=VALUE,... as OpenTelemetry does: values may be percent-encoded.
@@ -388,8 +388,8 @@ func parseHeaders(text string, _ *kong.Tag) (Headers, error) {
 		name, value, found := strings.Cut(part, "=")
 		name = strings.TrimSpace(name)
 		value, err := url.PathUnescape(strings.TrimSpace(value))
-		badName := name == "" || strings.ContainsFunc(name, func(r rune) bool { return !isNameByte(r) })
-		if !found || badName || err != nil || strings.ContainsFunc(value, isControl) {
+		badName := name == "" || strings.ContainsFunc(name, func(r rune) bool { return !IsNameByte(r) })
+		if !found || badName || err != nil || strings.ContainsFunc(value, IsControl) {
 			// The error does not quote the text, because a header may contain a secret.
 			return nil, errors.New("is not a list of NAME=VALUE")
 		}
@@ -413,16 +413,16 @@ func split(text string) []string {
 	return parts
 }
 
-// quoteValue quotes an invalid value for an error, shortened to fit on a line.
-func quoteValue(text string) string {
+// Quote quotes an invalid value for an error, shortened to fit on a line.
+func Quote(text string) string {
 	if len(text) > maxQuoted {
 		text = text[:maxQuoted] + "..."
 	}
 	return strconv.Quote(text)
 }
 
-// isControl reports whether r is a control character of ASCII.
-func isControl(r rune) bool { return r < ' ' || r == 0x7f }
+// IsControl reports whether r is a control character of ASCII.
+func IsControl(r rune) bool { return r < ' ' || r == 0x7f }
 
 // isHostName reports whether text is a valid host name. It rejects a name whose last label is a number,
 // because that is probably a mistyped IP address.
@@ -433,14 +433,14 @@ func isHostName(text string) bool {
 	labels := strings.Split(strings.TrimSuffix(text, "."), ".")
 	bad := func(label string) bool {
 		return label == "" || len(label) > 63 || strings.HasPrefix(label, "-") || strings.HasSuffix(label, "-") ||
-			strings.ContainsFunc(label, func(r rune) bool { return r == '.' || !isNameByte(r) })
+			strings.ContainsFunc(label, func(r rune) bool { return r == '.' || !IsNameByte(r) })
 	}
 	last := labels[len(labels)-1]
 	return !slices.ContainsFunc(labels, bad) &&
 		strings.ContainsFunc(last, func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// isNameByte reports whether r may occur in the name of a node or a collection.
-func isNameByte(r rune) bool {
+// IsNameByte reports whether r may occur in the name of a node or a collection.
+func IsNameByte(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' || r == '.' || r == '-'
 }

@@ -20,12 +20,12 @@ func TestHeaders(t *testing.T) {
 func TestDurations(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{"90s": 90 * time.Second, "7d": 7 * day, "1.5d": 36 * time.Hour, "2w1d3h": 15*day + 3*time.Hour} {
-		if got, err := parseDuration(text, nil); got != want || err != nil {
+		if got, err := ParseDuration(text, nil); got != want || err != nil {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"", "7", "-1d", "d", "1.2.3d", "7days", "1y", "99999999w"} {
-		if got, err := parseDuration(text, nil); err == nil {
+		if got, err := ParseDuration(text, nil); err == nil {
 			t.Errorf("%q is %v", text, got)
 		}
 	}

@@ -19,21 +19,21 @@ const (
 	roleHalted = "halted" // a member with this role computes no more checksums
 )
 
-// verifyCommand makes all nodes hash their data at the same index of the log, and
+// Verify makes all nodes hash their data at the same index of the log, and
 // compares the hashes.
-type verifyCommand struct {
+type Verify struct {
 	Cluster
 	Output results.Format `short:"o" help:"How to print the nodes."`
 }
 
 // Help returns the long text of --help.
-func (*verifyCommand) Help() string {
+func (*Verify) Help() string {
 	return "The cluster continues to work meanwhile. Example:\n\n  kissvdb verify"
 }
 
 // Run compares the nodes' checksums. It fails if the data of two nodes differs or a node's checksum is
 // missing.
-func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
+func (c *Verify) Run(ctx context.Context, p *Program) error {
 	node, err := c.newClient(-1)
 	if err != nil {
 		return err

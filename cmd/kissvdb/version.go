@@ -12,11 +12,11 @@ import (
 // version is the current or next release, which is listed first in CHANGELOG.md.
 const version = "0.10.0"
 
-// versionCommand prints the version.
-type versionCommand struct{}
+// Version prints the version.
+type Version struct{}
 
 // Run prints the release, the commit, the Go version and the platform.
-func (*versionCommand) Run(_ context.Context, p *Program) error {
+func (*Version) Run(_ context.Context, p *Program) error {
 	source := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
 		source = describeSource(info)
