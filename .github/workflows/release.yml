@@ -24,8 +24,8 @@ jobs:
           cache: false
       - name: Compare the tag with the version
         run: |
-          if ! grep -qxF "const version = \"${GITHUB_REF_NAME#v}\"" cmd/kissvdb/version.go; then
-            echo "The tag $GITHUB_REF_NAME differs from the version in cmd/kissvdb/version.go." >&2
+          if ! grep -qxF "const version = \"${GITHUB_REF_NAME#v}\"" cmd/kissvdb/commands/version.go; then
+            echo "The tag $GITHUB_REF_NAME differs from the version in cmd/kissvdb/commands/version.go." >&2
             exit 1
           fi
       - name: Build

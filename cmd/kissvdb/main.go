@@ -1,4 +1,6 @@
 // Command kissvdb is a node of a replicated store, and the tools around it.
 package main
 
-func main() { Main() }
+import "github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
+
+func main() { commands.Main() }

@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/peterh/liner"
 
@@ -40,9 +39,6 @@ const shellHelp = `.tables              list tables and views
 Anything else is SQL and ends with a semicolon. After BEGIN, the prompt is sql*> until
 COMMIT or ROLLBACK. From its first write, a transaction holds up all other SQL writes,
 for at most five minutes.`
-
-// completionTimeout limits the query for tab completion.
-const completionTimeout = 2 * time.Second
 
 var errQuit = errors.New("quit")
 
