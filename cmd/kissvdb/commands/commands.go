@@ -1,24 +1,52 @@
-// Package commands implements the commands that read and write the data of a cluster.
-// Each command is a struct whose tags declare its arguments to kong.
+// Package commands holds every command of kissvdb. A command is a struct whose tags declare its arguments to kong, and
+// commandLine lists them all. Its method Run takes a [Program], or a [Session] if the command needs only a client. The
+// larger commands leave their work to a package of their own, such as server, transfer or deploy.
 //
-//	state.go                get, put, del, list
-//	counter.go              add, touch
-//	documents.go            doc
-//	docupdate.go            doc insert, doc update
-//	lock.go, queue.go       lock and queue, which run other programs
-//	vectors.go              vector
-//	search.go, snippet.go   doc search, vector search
-//	ask.go, embed.go        doc ask, embed
-//	sql.go                  sql, for statements and scripts
-//	sqltx.go                sql, for transactions and savepoints
-//	sqlconn.go              sql, for the foreign keys of a connection
-//	sqllive.go              sql --live
-//	shell.go, prompt.go     sql, as an interactive shell
-//	deploy.go               deploy
-//	watch.go, tx.go         the stream, and transactions
-//	members.go              cluster
-//	input.go                arguments that are JSON, text or standard input
-//	explain.go              hints for errors
+// These files run a command line:
+//
+//	run.go, exit.go                  from the arguments to the exit code
+//	commandline.go                   the list of all commands
+//	parser.go, arguments.go          the parser and its help; arguments that it would misread
+//	program.go, clientcommand.go     what a command gets from the process; opening a session
+//	client.go, unreachable.go        finding the cluster; the advice if no node answers
+//	commands.go, input.go            sessions and shared flags; arguments that are JSON, text or standard input
+//	explain.go, notes.go             hints for errors, and for empty results
+//	temp.go                          temporary directories
+//
+// These commands run and manage nodes:
+//
+//	serve.go, showconfig.go          serve, config
+//	dev.go                           dev
+//	devrecord.go, devrestart.go      how commands and restarted nodes find a running dev
+//	health.go, status.go, verify.go  health, status, verify
+//	members.go, vacuum.go            cluster, vacuum
+//	certs.go                         certs
+//	token.go, tokenrules.go          token
+//
+// These commands read and write data:
+//
+//	state.go, counter.go             get, put, del, list; add, touch
+//	documents.go, docupdate.go       doc; doc insert, doc update
+//	vectors.go                       vector
+//	search.go, snippet.go            doc search, vector search
+//	ask.go, embed.go                 doc ask, embed
+//	lock.go, queue.go                lock and queue, which run other programs
+//	sql.go, sqltx.go                 sql, for statements and scripts; for transactions and savepoints
+//	sqlconn.go, sqllive.go           sql, for the foreign keys of a connection; sql --live
+//	shell.go, prompt.go              sql, as an interactive shell
+//	watch.go, tx.go                  watch, tx
+//	deploy.go, mcp.go, bench.go      deploy, mcp, bench
+//
+// These commands copy data:
+//
+//	backup.go, backuplog.go          backup, backup log
+//	restore.go, restoreparts.go      restore, restore --into
+//	inspect.go, transfer.go          inspect; import, export
+//
+// These commands describe the program:
+//
+//	help.go, completion.go           help, completion
+//	version.go                       version
 package commands
 
 import (

@@ -1,3 +1,8 @@
+// Package server runs a node as a process: it opens the node and its API, and stops both in order.
+//
+//	server.go  startup, signals, restarts and shutdown
+//	config.go  the configuration of the node and the API, from the settings
+//	files.go   the shares of the limit of open files
 package server
 
 import (

@@ -1,3 +1,15 @@
+// Package settings declares the settings of a node, and parses and checks the values of flags and environment
+// variables. It starts nothing.
+//
+//	settings.go           all settings, with their variables, defaults and help
+//	decode.go             how kong gets a value from a flag or from the environment
+//	value.go              the types of settings, and their parsers
+//	commandvalue.go       the types that only commands take
+//	backuptarget.go       the location of backups
+//	check.go              combinations that are refused, or that cause a warning
+//	signin.go, public.go  sign-in with an OpenID provider; visitors without a credential
+//	derived.go            values that follow from other settings
+//	log.go                the log's format
 package settings
 
 // Settings are the settings of a node. The tags of each field give its environment variable, default, range
