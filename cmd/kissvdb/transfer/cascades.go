@@ -83,7 +83,7 @@ func (c *cascades) define(sql string, change syntax.Change, e effects) {
 		if before == "into" || before == "from" || before == "replace" {
 			c.indirect[syntax.TokenName(token)] = true
 		}
-		before = foldName(token)
+		before = syntax.FoldName(token)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // maxParameters is SQLite's limit on the number of parameters in one statement.
@@ -231,7 +232,7 @@ func (t *mergeTable) references(ctx context.Context) (all []*reference, err erro
 			all = append(all, &reference{child: t, parent: tableShape{name: unquote(r[0])}, join: "true"})
 		}
 		ref, from, to := all[len(all)-1], unquote(r[2]), unquote(r[3])
-		ref.parent.key = append(ref.parent.key, foldName(to))
+		ref.parent.key = append(ref.parent.key, syntax.FoldName(to))
 		ref.join += " AND p." + sqlite3.QuoteIdentifier(to) + " = c." + sqlite3.QuoteIdentifier(from)
 	}
 	for _, ref := range all {

@@ -64,7 +64,7 @@ func listSchema(ctx context.Context, db database, where string) (objects []schem
 		}
 		obj := schemaObject{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2]), owner: unquote(r[3])}
 		obj.sql = withoutFinalComment(obj.sql)
-		isSuffix := func(suffix string) bool { return strings.HasSuffix(foldName(obj.name), suffix) }
+		isSuffix := func(suffix string) bool { return strings.HasSuffix(syntax.FoldName(obj.name), suffix) }
 		if r[4].Kind() == '"' && !slices.ContainsFunc(parseVirtual(unquote(r[4])).unusedShadows(), isSuffix) {
 			continue
 		}
@@ -75,6 +75,18 @@ func listSchema(ctx context.Context, db database, where string) (objects []schem
 		}
 	}
 	return objects, nil
+}
+
+// withoutFinalComment removes comments from the end of a statement, where they could swallow a semicolon.
+func withoutFinalComment(sql string) string {
+	if !strings.Contains(sql, "--") && !strings.Contains(sql, "/*") {
+		return sql
+	}
+	end := 0
+	for s := syntax.NewScanner(sql); s.Next() != ""; {
+		end = s.Offset()
+	}
+	return sql[:end]
 }
 
 // readSchema returns the schema of db in dependency order. If any table names are given, it returns just

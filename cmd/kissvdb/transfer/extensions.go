@@ -11,6 +11,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A program can extend SQLite with functions, collations and modules, which a cluster lacks. SQLite's errors do
@@ -64,11 +65,11 @@ func (im *importer) checkExtensions(ctx context.Context, f *sqliteFile) (err err
 func groupByOwner(objects []schemaObject) (grouped []schemaObject) {
 	owned := map[string][]schemaObject{}
 	for _, obj := range objects {
-		owner := foldName(obj.owner)
+		owner := syntax.FoldName(obj.owner)
 		owned[owner] = append(owned[owner], obj)
 	}
 	for _, obj := range objects {
-		grouped = append(grouped, owned[foldName(obj.name)]...)
+		grouped = append(grouped, owned[syntax.FoldName(obj.name)]...)
 	}
 	return grouped
 }

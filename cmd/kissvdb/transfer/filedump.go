@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // dump returns the statements that copy the file to a cluster. If inParts is set, the statements are
@@ -121,20 +123,20 @@ type tableGroup struct {
 func (f *sqliteFile) groups(ctx context.Context, tables []*schemaTable) (groups []tableGroup) {
 	incomplete, unread := map[string]bool{}, map[string]bool{}
 	for _, t := range tables {
-		incomplete[foldName(t.name)], unread[foldName(t.name)] = true, true
+		incomplete[syntax.FoldName(t.name)], unread[syntax.FoldName(t.name)] = true, true
 	}
 	var held []*schemaTable
 	for _, t := range tables {
-		delete(unread, foldName(t.name))
+		delete(unread, syntax.FoldName(t.name))
 		if !t.refersTo(incomplete) && !f.refersForward(ctx, t) {
-			delete(incomplete, foldName(t.name))
+			delete(incomplete, syntax.FoldName(t.name))
 			groups = append(groups, tableGroup{tables: []*schemaTable{t}})
 		} else {
 			held = append(held, t)
 		}
 		if held != nil && !slices.ContainsFunc(held, func(t *schemaTable) bool { return t.refersTo(unread) }) {
 			for _, t := range held {
-				delete(incomplete, foldName(t.name))
+				delete(incomplete, syntax.FoldName(t.name))
 			}
 			groups = append(groups, tableGroup{held, true})
 			held = nil
@@ -190,7 +192,7 @@ func insertsInto(t *schemaTable, rows iter.Seq2[tableRow, error]) iter.Seq2[dump
 // refersTo reports whether t has a foreign key to another table in the set.
 func (t *schemaTable) refersTo(tables map[string]bool) bool {
 	return slices.ContainsFunc(t.parents, func(parent string) bool {
-		return tables[foldName(parent)] && foldName(parent) != foldName(t.name)
+		return tables[syntax.FoldName(parent)] && syntax.FoldName(parent) != syntax.FoldName(t.name)
 	})
 }
 

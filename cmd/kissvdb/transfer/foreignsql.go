@@ -77,7 +77,7 @@ func skeleton(script string) string {
 	words.WriteString("; ")
 	for token := range syntax.Tokens(script) {
 		if token[0] != '\'' {
-			words.WriteString(foldName(token) + " ")
+			words.WriteString(syntax.FoldName(token) + " ")
 		}
 	}
 	return words.String()

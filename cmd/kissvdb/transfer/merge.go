@@ -10,6 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A merge copies tables from a SQLite file into a live cluster, where the same tables may already exist.
@@ -78,7 +79,7 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 // a separate namespace.
 func findObject(objects []schemaObject, obj schemaObject) *schemaObject {
 	for i, other := range objects {
-		if foldName(other.name) == foldName(obj.name) && (other.kind == "trigger") == (obj.kind == "trigger") {
+		if syntax.FoldName(other.name) == syntax.FoldName(obj.name) && (other.kind == "trigger") == (obj.kind == "trigger") {
 			return &objects[i]
 		}
 	}
@@ -88,7 +89,7 @@ func findObject(objects []schemaObject, obj schemaObject) *schemaObject {
 // sameAs reports whether obj and other are of the same kind and belong to the same table. If they also
 // share a name, they are two versions of the same object.
 func (obj *schemaObject) sameAs(other schemaObject) bool {
-	return obj.kind == other.kind && foldName(obj.owner) == foldName(other.owner)
+	return obj.kind == other.kind && syntax.FoldName(obj.owner) == syntax.FoldName(other.owner)
 }
 
 func (obj *schemaObject) drop() client.Statement {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A SchemaChange is the creation, replacement or removal of a table, view, index, trigger or
@@ -33,7 +35,7 @@ func (c objectChange) describe() []SchemaChange {
 	switch {
 	case c.from == nil:
 		return []SchemaChange{change("create", c.to)}
-	case foldName(c.from.name) == foldName(c.to.name):
+	case syntax.FoldName(c.from.name) == syntax.FoldName(c.to.name):
 		return []SchemaChange{change("replace", c.to)}
 	}
 	return []SchemaChange{change("drop", c.from), change("create", c.to)}
@@ -73,7 +75,18 @@ func (obj *schemaObject) isRenamedAs(other schemaObject) bool {
 		return false
 	}
 	const afterName = 3 // skips the tokens "CREATE TRIGGER <name>"
-	return slices.Equal(tokenize(obj.sql).texts()[afterName:], tokenize(other.sql).texts()[afterName:])
+	return slices.Equal(foldedTokens(obj.sql)[afterName:], foldedTokens(other.sql)[afterName:])
+}
+
+// foldedTokens returns the tokens of sql. Those that cannot be strings are converted to lowercase.
+func foldedTokens(sql string) (tokens []string) {
+	for token := range syntax.Tokens(sql) {
+		if !strings.ContainsAny(token, `'"`) {
+			token = syntax.FoldName(token)
+		}
+		tokens = append(tokens, token)
+	}
+	return tokens
 }
 
 // allows reports whether the options of the merge permit the change c. Replacing an object requires

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // onConflictKeep makes an INSERT skip a row that violates a primary key or a unique index. Unlike
@@ -88,7 +90,7 @@ func newMergeTable(
 	if err != nil {
 		return nil, err
 	}
-	if foldName(strings.Join(t.key, ",")) != foldName(strings.Join(target.key, ",")) ||
+	if syntax.FoldName(strings.Join(t.key, ",")) != syntax.FoldName(strings.Join(target.key, ",")) ||
 		t.rowid != target.rowid || t.virtual != target.virtual {
 		return nil, conflict("sql/%s has another primary key in the cluster: %s", t.name, renameHint)
 	}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A preamble is the text that reports and data portals put above a table, such as the lines
@@ -94,7 +96,7 @@ func (o *tableOptions) namesKnownColumns(r record) bool {
 		return true
 	}
 	return o.sql != nil && names != nil && !slices.ContainsFunc(r.cells, func(c cell) bool {
-		_, declared := o.sql.columns[foldName(c.text())]
+		_, declared := o.sql.columns[syntax.FoldName(c.text())]
 		return !declared && c.text() != ""
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // renameTable returns the definitions of a table and its indexes under the new table name. objects must
@@ -56,52 +57,68 @@ func renameTable(ctx context.Context, objects []schemaObject, name string) (rena
 // withIndexName returns the CREATE INDEX statement sql with the index renamed to name. sql must be in the
 // form that sqlite_schema stores.
 func withIndexName(sql, name string) string {
-	t := tokenize(sql)
-	old := t.spans[t.find(0, "index")+1]
-	return sql[:old[0]] + sqlite3.QuoteIdentifier(name) + sql[old[1]:]
+	s := syntax.NewScanner(sql)
+	skipPast(&s, "index")
+	old := s.Next()
+	return sql[:s.Offset()-len(old)] + sqlite3.QuoteIdentifier(name) + sql[s.Offset():]
+}
+
+// skipPast consumes the tokens up to and including the given one, or else all tokens.
+func skipPast(s *syntax.Scanner, token string) {
+	for !s.Accept(token) {
+		if s.Next() == "" {
+			return
+		}
+	}
 }
 
 // withoutForeignKeys returns a CREATE TABLE without its foreign keys.
 func withoutForeignKeys(sql string) string {
-	for !isVirtual(sql) {
-		t := tokenize(sql)
-		// FOREIGN and REFERENCES are reserved words in SQLite, so a matching token cannot be the name of a
-		// table or column.
-		first := t.find(0, "foreign", "references")
-		if first == len(t.spans) {
-			break
+	if isVirtual(sql) {
+		return sql
+	}
+	for s := syntax.NewScanner(sql); s.Next() != ""; {
+		key := s
+		key.Accept(",")
+		start := key.Offset()
+		if !acceptForeignKey(&key) {
+			continue
 		}
-		end := t.endOfForeignKey(t.find(first, "references"))
-		if t.is(first-2, "constraint") {
-			first -= 2
+		next := key.Next()
+		if next == "," || next == ")" {
+			start = s.Offset() // Nothing is left for a comma before the key to separate.
 		}
-		if t.is(first-1, ",") && t.is(end, ",", ")") {
-			first--
-		}
-		sql = sql[:t.spans[first-1][1]] + " " + sql[t.spans[end][0]:]
+		return withoutForeignKeys(sql[:start] + " " + sql[key.Offset()-len(next):])
 	}
 	return sql
 }
 
-// endOfForeignKey returns the index of the first token after a foreign key clause. i is the index of the
-// clause's REFERENCES keyword.
-func (t tokens) endOfForeignKey(i int) int {
-	i += 2
-	if t.is(i, "(") {
-		i = t.find(i, ")") + 1
+// acceptForeignKey reports whether a foreign key begins at s, and consumes it if so.
+func acceptForeignKey(s *syntax.Scanner) bool {
+	if s.Accept("constraint") {
+		s.Next()
+	}
+	// FOREIGN and REFERENCES are reserved words in SQLite, so they cannot be the name of a table or column.
+	if s.Accept("foreign") {
+		skipPast(s, "references")
+	} else if !s.Accept("references") {
+		return false
+	}
+	s.Next() // Skip the parent table.
+	if s.Accept("(") {
+		skipPast(s, ")")
 	}
 	for {
 		switch {
-		case t.is(i, "on") && t.is(i+2, "set", "no"): // a two-word action, such as ON DELETE SET NULL
-			i += 4
-		case t.is(i, "on"):
-			i += 3
-		case t.is(i, "match", "initially"), t.is(i, "not") && t.is(i+1, "deferrable"):
-			i += 2
-		case t.is(i, "deferrable"):
-			i++
+		case s.Accept("on"):
+			s.Next()
+			_ = s.Accept("set") || s.Accept("no") // These begin an action of two words, such as SET NULL.
+			s.Next()
+		case s.Accept("match"), s.Accept("initially"):
+			s.Next()
+		case s.Accept("not", "deferrable"), s.Accept("deferrable"):
 		default:
-			return i
+			return true
 		}
 	}
 }

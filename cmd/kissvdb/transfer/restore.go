@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
@@ -69,7 +70,7 @@ func (p Pattern) String() string {
 
 func (p Pattern) matches(name string) bool {
 	if p.kind == "sql" {
-		p.name, name = foldName(p.name), foldName(name)
+		p.name, name = syntax.FoldName(p.name), syntax.FoldName(name)
 	}
 	return name == p.name || p.prefix && strings.HasPrefix(name, p.name) && (p.kind == "sql" || !isBookkeeping(name))
 }

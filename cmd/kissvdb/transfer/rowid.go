@@ -64,7 +64,7 @@ func referredByRowid(schema []schemaObject) map[string]bool {
 	referred := map[string]bool{}
 	for _, obj := range schema {
 		if content := parseVirtual(obj.sql).externalContent(); content != "" {
-			referred[foldName(content)] = true
+			referred[syntax.FoldName(content)] = true
 		}
 		if obj.kind != "view" && obj.kind != "trigger" {
 			continue
@@ -107,7 +107,7 @@ func addRowids(ctx context.Context, db database, objects []schemaObject, whole b
 	referred := referredByRowid(schema)
 	hasVirtual := slices.ContainsFunc(schema, func(obj schemaObject) bool { return isVirtual(obj.sql) })
 	for _, t := range tables {
-		needed := referred[foldName(t.name)] || whole && (hasVirtual || !rowids[t.name].keyed)
+		needed := referred[syntax.FoldName(t.name)] || whole && (hasVirtual || !rowids[t.name].keyed)
 		if rowid := rowids[t.name].hiddenName(); rowid != "" && needed {
 			t.withoutRowid = &schemaTable{name: t.name, columns: t.columns}
 			t.columns = slices.Concat([]string{rowid}, t.columns)

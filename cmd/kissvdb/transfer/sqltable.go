@@ -13,6 +13,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // sqlTable is the model for a single SQL table. Importing inserts each row, and creates the table if it
@@ -20,7 +21,7 @@ import (
 type sqlTable struct {
 	name  string
 	notes io.Writer
-	// columns holds the table's column declarations, keyed by foldName of the column name.
+	// columns holds the table's column declarations, keyed by syntax.FoldName of the column name.
 	columns map[string]sqlColumn
 	// insertable names, in order, the columns of an existing table that are neither generated nor hidden.
 	insertable []string
@@ -117,19 +118,9 @@ func (c sqlColumn) takesAsNumbers(cells *column) bool {
 	return c.columnType == typeNumber && (cells.mostlyNumbers(decimalPoint) || cells.mostlyNumbers(decimalComma))
 }
 
-// foldName folds the case of ASCII letters, as SQLite does to compare names.
-func foldName(name string) string {
-	return strings.Map(func(r rune) rune {
-		if 'A' <= r && r <= 'Z' {
-			return r - 'A' + 'a'
-		}
-		return r
-	}, name)
-}
-
 // hasName reports whether names contains name, ignoring ASCII case as SQLite does.
 func hasName(names []string, name string) bool {
-	return slices.ContainsFunc(names, func(other string) bool { return foldName(other) == foldName(name) })
+	return slices.ContainsFunc(names, func(other string) bool { return syntax.FoldName(other) == syntax.FoldName(name) })
 }
 
 // column returns the declaration of a column. t may be nil.
@@ -137,12 +128,12 @@ func (t *sqlTable) column(name string) sqlColumn {
 	if t == nil {
 		return sqlColumn{}
 	}
-	return t.columns[foldName(name)]
+	return t.columns[syntax.FoldName(name)]
 }
 
 // hasHidden reports whether the table has a generated or hidden column with this name.
 func (t *sqlTable) hasHidden(name string) bool {
-	_, ok := t.columns[foldName(name)]
+	_, ok := t.columns[syntax.FoldName(name)]
 	return ok && !hasName(t.insertable, name)
 }
 
@@ -161,7 +152,7 @@ func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 		}
 		column := declareColumn(unquote(r[1]))
 		column.hasDefault = string(r[2]) == "1"
-		t.columns[foldName(unquote(r[0]))] = column
+		t.columns[syntax.FoldName(unquote(r[0]))] = column
 		if string(r[3]) == "0" {
 			t.insertable = append(t.insertable, unquote(r[0]))
 		}
@@ -204,10 +195,10 @@ func checkColumnNames(names []string) error {
 		if strings.Contains(name, "\x00") {
 			return fmt.Errorf("the name of a column cannot have a NUL character: %s", clip(quote(name)))
 		}
-		if other, ok := seen[foldName(name)]; ok {
+		if other, ok := seen[syntax.FoldName(name)]; ok {
 			return fmt.Errorf("two columns are named %s and %s, which is the same name in SQL", other, name)
 		}
-		seen[foldName(name)] = name
+		seen[syntax.FoldName(name)] = name
 	}
 	return nil
 }
@@ -232,7 +223,7 @@ func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) e
 			continue
 		}
 		for _, name := range names {
-			if _, ok := t.columns[foldName(name)]; ok {
+			if _, ok := t.columns[syntax.FoldName(name)]; ok {
 				continue
 			}
 			if fixed {
@@ -241,7 +232,7 @@ func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) e
 			if len(t.columns) == maxColumns {
 				return fmt.Errorf("line %d: %w", r.line, errTooManyColumns)
 			}
-			t.columns[foldName(name)] = sqlColumn{}
+			t.columns[syntax.FoldName(name)] = sqlColumn{}
 			added = append(added, name)
 		}
 		last = names

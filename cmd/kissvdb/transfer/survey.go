@@ -29,7 +29,7 @@ func effectsOf(sql string) (e effects) {
 		if token[0] == '\'' {
 			token = "''" // Text can be long, and is never a keyword.
 		}
-		last = [3]string{last[1], last[2], foldName(token)}
+		last = [3]string{last[1], last[2], syntax.FoldName(token)}
 		switch before, word := last[1], last[2]; {
 		case last[0] == "delete" && before == "from":
 			// Dumps clear SQLite's own tables before they restore the counters and statistics.

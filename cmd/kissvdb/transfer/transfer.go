@@ -23,7 +23,7 @@
 //	records.go, extended.go            records inside a JSON object; MongoDB's Extended JSON
 //	npy.go                             NumPy arrays
 //	sql.go, dump.go, sqlitefile.go     SQL values, schemas and dumps
-//	virtual.go, rowid.go, tokens.go    virtual tables; rowids; the tokens of a statement
+//	virtual.go, rowid.go               virtual tables; rowids
 //	tablerows.go                       the query that reads the rows of all tables
 //	load.go, script.go, filedump.go    importing SQL scripts and SQLite files
 //	direct.go, survey.go, cascades.go  running a script in the cluster; how it can remove rows

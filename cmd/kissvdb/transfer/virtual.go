@@ -36,12 +36,15 @@ func parseVirtual(sql string) (v virtualTable) {
 		return v
 	}
 	v.options = map[string]string{}
-	t := tokenize(sql)
-	for i := t.find(0, "="); i < len(t.spans); i = t.find(i+1, "=") {
-		written := t.name(i - 1)
+	s := syntax.NewScanner(sql)
+	for token := s.Next(); token != ""; token = s.Next() {
+		if !s.Accept("=") {
+			continue
+		}
+		written := syntax.TokenName(token)
 		known := slices.IndexFunc(fullTextOptions, func(name string) bool { return strings.HasPrefix(name, written) })
 		if known >= 0 {
-			v.options[fullTextOptions[known]] = t.name(i + 1)
+			v.options[fullTextOptions[known]] = s.Name()
 		}
 	}
 	return v

@@ -1,10 +1,6 @@
 package syntax
 
-import (
-	"iter"
-	"slices"
-	"strings"
-)
+import "slices"
 
 // An Op is what a statement does to the object that it names.
 type Op uint8
@@ -173,29 +169,6 @@ func (c *Change) addClauses(sql string) {
 			c.Sources = append(c.Sources, ahead.qualifiedName())
 		}
 	}
-}
-
-// Tokens yields the tokens of a text as they are written, without space and comments.
-func Tokens(sql string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		l := lexer{text: sql}
-		for kind, token := l.next(); kind != tokenEnd && yield(token); {
-			kind, token = l.next()
-		}
-	}
-}
-
-// TokenName returns the folded name that a token stands for if it is used as a name.
-func TokenName(token string) string { return FoldName(unescaped(token)) }
-
-// HasToken reports whether sql contains the given token, ignoring case.
-func HasToken(sql, want string) bool {
-	for token := range Tokens(sql) {
-		if strings.EqualFold(token, want) {
-			return true
-		}
-	}
-	return false
 }
 
 // ExternalContent returns the folded name of the table or view that an FTS5 table indexes, given the statement that
