@@ -109,7 +109,7 @@ func (c *Restore) copyParts(ctx context.Context, p *Program, to offline.RestoreP
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: the same command continues the restore")
-	case endedEarly(err):
+	case transfer.EndedEarly(err):
 		return err
 	case c.DryRun:
 		err = errors.Join(err, out.Note(all, "Nothing was written. The backup was read up to %s.%s", moment, differences))

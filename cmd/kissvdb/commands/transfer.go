@@ -44,17 +44,11 @@ func (c *Export) Run(ctx context.Context, p *Program) error {
 		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format,
 		Dialect: c.Dialect, Plain: c.Plain, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
-	if endedEarly(err) || c.Output == "-" {
+	if transfer.EndedEarly(err) || c.Output == "-" {
 		return err
 	}
 	_, printErr := fmt.Fprintf(p.Stdout, "%s: %s\n", c.Output, results.Count(rows, unit(c.From)))
 	return errors.Join(err, printErr)
-}
-
-// endedEarly reports whether err has kept a transfer from copying all that can be copied.
-func endedEarly(err error) bool {
-	var incomplete *transfer.IncompleteError
-	return err != nil && !errors.As(err, &incomplete)
 }
 
 // Import loads the contents of a file, or a folder of texts, into a running cluster.
@@ -153,15 +147,16 @@ func (c *Import) importFile(ctx context.Context, p *Program) error {
 	defer node.Close()
 	done, err := (&transfer.Import{
 		Client: node, Into: c.Into, File: string(c.File), Stdin: p.Stdin,
-		Format: c.Format, Encoding: c.Encoding, Delimiter: c.Delimiter, Decimal: c.Decimal,
-		Dialect: c.Dialect, SkipLines: int(c.SkipLines),
-		IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
-		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
-		Records: c.Records, VectorColumn: c.VectorColumn, ExtendedJSON: c.ExtendedJSON, Null: c.Null,
-		SkipExisting: c.SkipExisting, KeepOrphans: c.KeepOrphans,
+		Options: transfer.Options{
+			Format: c.Format, Encoding: c.Encoding, Dialect: c.Dialect, SkipLines: int(c.SkipLines),
+			Delimiter: c.Delimiter, Decimal: c.Decimal, Quotes: c.Quotes, Null: c.Null, Plain: c.Plain,
+			Columns: c.Columns, Types: c.Types, IDColumn: c.IDColumn, NewIDs: c.NewIDs,
+			Records: c.Records, ExtendedJSON: c.ExtendedJSON,
+		},
+		VectorColumn: c.VectorColumn, Metric: c.Metric, SkipExisting: c.SkipExisting, KeepOrphans: c.KeepOrphans,
 		Resume: c.Resume, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
-	if endedEarly(err) && done.Written == 0 {
+	if transfer.EndedEarly(err) && done.Written == 0 {
 		return err
 	}
 	if _, ok := errors.AsType[*usage.Error](err); ok {
@@ -176,7 +171,7 @@ func (c *Import) importFile(ctx context.Context, p *Program) error {
 	summary += andCount(done.Skipped, "skipped") +
 		andCount(done.Replaced, "replaced by a later row with the same id") +
 		andCount(done.Expired, "had expired")
-	if !endedEarly(err) && done.Rejected > 0 {
+	if !transfer.EndedEarly(err) && done.Rejected > 0 {
 		total := done.Rejected + done.Written + done.Replaced + done.Expired + done.Skipped
 		err = errors.Join(err, fmt.Errorf("rejected %d of %s", done.Rejected, results.Count(total, what)))
 	}

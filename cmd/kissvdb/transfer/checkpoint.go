@@ -34,42 +34,47 @@ type checkpoint struct {
 	Dialect   string `json:",omitempty"`
 	SkipLines int    `json:",omitempty"`
 
-	resumed bool
+	resumed bool   `json:"-"` // whether an earlier run has saved the checkpoint
 	path    string // the checkpoint file, or empty if progress is not saved
 }
 
-func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
-	cp := &checkpoint{Into: im.Into, Key: keyPrefix + rand.Text(), Dialect: im.Dialect, SkipLines: im.SkipLines}
-	if src.origin == nil {
-		if im.Resume {
-			return nil, usage.Invalid("--resume", "needs a file: standard input cannot be read again")
+// newCheckpoint returns a checkpoint at the first row. It is not saved until Attach gives it a file.
+func newCheckpoint() *checkpoint { return &checkpoint{Key: keyPrefix + rand.Text()} }
+
+// attach stores the checkpoint next to the input file at path, which origin describes. origin is nil for a stream.
+// If resume is set, attach continues from the checkpoint that is there, which must have the same options.
+func (c *checkpoint) attach(path string, origin fs.FileInfo, resume bool) error {
+	if origin == nil {
+		if resume {
+			return usage.Invalid("--resume", "needs a file: standard input cannot be read again")
 		}
-		return cp, nil
+		return nil
 	}
-	cp.path, cp.Size, cp.Modified = im.File+".import", src.origin.Size(), src.origin.ModTime().UTC()
-	if !im.Resume {
-		return cp, nil
+	c.path, c.Size, c.Modified = path+".import", origin.Size(), origin.ModTime().UTC()
+	if !resume {
+		return nil
 	}
-	text, err := os.ReadFile(cp.path)
+	text, err := os.ReadFile(c.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return cp, nil
+		return nil
 	}
 	var last checkpoint
 	if err == nil {
 		err = json.Unmarshal(text, &last)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", cp.path, err)
+		return fmt.Errorf("%s: %w", c.path, err)
 	}
-	if last.Into != cp.Into || last.Size != cp.Size || !last.Modified.Equal(cp.Modified) {
-		return nil, fmt.Errorf("%s belongs to an import with a different file or target: "+
-			"start again without --resume", cp.path)
+	if last.Into != c.Into || last.Size != c.Size || !last.Modified.Equal(c.Modified) {
+		return fmt.Errorf("%s belongs to an import with a different file or target: "+
+			"start again without --resume", c.path)
 	}
-	if last.Dialect != cp.Dialect || last.SkipLines != cp.SkipLines {
-		return nil, usage.Invalid("--resume", "needs the same --dialect and --skip-lines as the interrupted import")
+	if last.Dialect != c.Dialect || last.SkipLines != c.SkipLines {
+		return usage.Invalid("--resume", "needs the same --dialect and --skip-lines as the interrupted import")
 	}
-	last.path, last.resumed = cp.path, true
-	return &last, nil
+	last.path, last.resumed = c.path, true
+	*c = last
+	return nil
 }
 
 const keyPrefix = "import-"
@@ -101,6 +106,7 @@ func (c *checkpoint) save() error {
 	return err
 }
 
+// remove deletes the checkpoint file, once the import is complete.
 func (c *checkpoint) remove() error {
 	if c.path == "" {
 		return nil
@@ -109,4 +115,28 @@ func (c *checkpoint) remove() error {
 		return err
 	}
 	return nil
+}
+
+// A Result counts the rows of an import by outcome. Apart from Differing, each row is counted in exactly
+// one field.
+type Result struct {
+	Written  int
+	Replaced int // rows replaced by a later row with the same id
+	Rejected int
+	Expired  int // rows whose expiry is in the past
+	Skipped  int // rows that exist already
+
+	// Differing counts the rows that a restore found in the cluster with different values. These rows are
+	// also counted in Skipped or, if they were overwritten, in Written.
+	Differing int
+}
+
+// add adds the counts of other to r.
+func (r *Result) add(other Result) {
+	r.Written += other.Written
+	r.Replaced += other.Replaced
+	r.Rejected += other.Rejected
+	r.Expired += other.Expired
+	r.Skipped += other.Skipped
+	r.Differing += other.Differing
 }

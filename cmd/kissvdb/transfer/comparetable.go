@@ -255,7 +255,7 @@ func (m *merge) sharedColumns(ctx context.Context, table string) ([]string, erro
 	if err != nil {
 		return nil, err
 	}
-	live, err := queryTexts(ctx, cluster{m.Client}, query)
+	live, err := queryTexts(ctx, cluster{client: m.Client}, query)
 	return slices.DeleteFunc(old, func(name string) bool { return !slices.Contains(live, name) }), err
 }
 

@@ -3,7 +3,6 @@ package transfer
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
 	"iter"
@@ -59,7 +58,7 @@ type matchedRow struct {
 // set.existing and set.found. The iterator must yield the comparison of every row, in the same order as
 // set.rows.
 func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[matchedRow, error]) error {
-	*c.bar = *newBar(c.bar.out, int64(set.size))
+	c.bar.reset(int64(set.size))
 	defer c.bar.clear()
 	position := 0
 	for r, err := range matches {
@@ -93,15 +92,15 @@ func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error)
 	if !c.overwrite {
 		rows, kept = set.missing(), set.found.Skipped
 	}
-	*c.bar = *newBar(c.bar.out, int64(set.size-kept))
+	c.bar.reset(int64(set.size - kept))
 	defer c.bar.clear()
-	im := &importer{
-		Import: &Import{Client: c.Client, SkipExisting: !c.overwrite, KeepOrphans: c.keepOrphans},
-		model:  m, unit: set.name, notes: c.notes, checkpoint: &checkpoint{Key: keyPrefix + rand.Text()},
+	w := &Writer{
+		Client: c.Client, model: m, checkpoint: newCheckpoint(), unit: set.name, notes: c.notes,
+		SkipExisting: !c.overwrite, KeepOrphans: c.keepOrphans,
 	}
-	im.progress = func() { c.bar.show(int64(im.checkpoint.Rows), im.checkpoint.Rows) }
-	err := im.copyAll(ctx, rows)
-	done := im.checkpoint.Result
+	w.progress = func() { c.bar.show(int64(w.checkpoint.Rows), w.checkpoint.Rows) }
+	err := w.copyAll(ctx, rows)
+	done := w.checkpoint.Result
 	// done.Skipped counts rows that the comparison did not find in the cluster, but that could not be
 	// inserted. Count them as differing: either another client has written them since, or they conflict
 	// with another row on a unique column.

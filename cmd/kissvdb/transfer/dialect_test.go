@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -30,22 +32,21 @@ const cleanRows = `{"id":1,"title":"Ficciones","price":12.50,"stock":3,"added":"
 `
 
 // readAll parses a file as documents and returns them, one per line.
-func readAll(t *testing.T, name, content string, im Import) (got, report string, err error) {
+func readAll(t *testing.T, name, content string, o Options) (got, report string, err error) {
 	t.Helper()
-	src, err := openSource("-", strings.NewReader(content))
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var notes bytes.Buffer
+	src, err := openSource(path, nil, o, Target{Kind: KindDocuments}, &notes)
 	if err != nil {
 		return "", "", err
 	}
 	defer src.close()
-	var notes bytes.Buffer
-	run := &importer{Import: &im, model: &documents{name: "books"}, src: src, checkpoint: &checkpoint{Key: "new"}, notes: &notes, progress: func() {}}
-	format, err := src.format(im.Format, name, run.model)
-	if err == nil {
-		err = run.prepareText(format)
-	}
 	var in rowReader
-	if err == nil {
-		in, err = run.open(format)
+	if err = src.prepareText(); err == nil {
+		in, err = src.rows("new", func() {})
 	}
 	for err == nil {
 		var r row
@@ -84,7 +85,7 @@ func TestTableDialects(t *testing.T) {
 	crlf := strings.NewReplacer("two\n", "two\n", "\n", "\r\n").Replace(cleanTable)
 	tests := []struct {
 		name, text string
-		im         Import
+		im         Options
 	}{
 		{name: "clean", text: cleanTable},
 		{name: "CRLF", text: crlf},
@@ -94,7 +95,7 @@ func TestTableDialects(t *testing.T) {
 		{name: "UTF-16 with a mark", text: encoded(t, unicodetext.UTF16(unicodetext.LittleEndian, unicodetext.UseBOM), crlf)},
 		{name: "big-endian UTF-16 without one", text: encoded(t, unicodetext.UTF16(unicodetext.BigEndian, unicodetext.IgnoreBOM), crlf)},
 		{name: "Windows-1252", text: encoded(t, charmap.Windows1252, crlf)},
-		{name: "another encoding that is named", text: encoded(t, charmap.Macintosh, crlf), im: Import{Encoding: "macintosh"}},
+		{name: "another encoding that is named", text: encoded(t, charmap.Macintosh, crlf), im: Options{Encoding: "macintosh"}},
 		{name: "semicolons and decimal commas", text: semicolons(cleanTable)},
 		{name: "a line for Excel", text: "sep=;\r\n" + semicolons(cleanTable)},
 		{name: "tabs", text: strings.NewReplacer(`"first, signed"`, "first, signed", ",", "\t").Replace(cleanTable)},
@@ -125,29 +126,29 @@ func TestAmbiguousTables(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, text, message string
-		im                  Import
+		im                  Options
 		want                string
 	}{
 		{"a dirty cell", "id,price\n1,12.5\n2,9\n3,about 7\n", "line 4, column price: about 7 is not a number, but 12.5 in line 2 is; import the file with --types price=text",
-			Import{Types: "price=text"}, `{"id":1,"price":"12.5"}` + "\n" + `{"id":2,"price":"9"}` + "\n" + `{"id":3,"price":"about 7"}` + "\n"},
+			Options{Types: "price=text"}, `{"id":1,"price":"12.5"}` + "\n" + `{"id":2,"price":"9"}` + "\n" + `{"id":3,"price":"about 7"}` + "\n"},
 		{"a missing number", "id,price\n1,N/A\n2,9\n", "line 2, column price: N/A is not a number",
-			Import{Types: "price=number"}, `{"id":1}` + "\n" + `{"id":2,"price":9}` + "\n"},
+			Options{Types: "price=number"}, `{"id":1}` + "\n" + `{"id":2,"price":9}` + "\n"},
 		{"a separator", "id;price\n1;1.234\n2;\n", "line 2, column price: 1.234 can have a decimal or a thousands separator",
-			Import{Decimal: ","}, `{"id":1,"price":1234}` + "\n" + `{"id":2}` + "\n"},
+			Options{Decimal: ","}, `{"id":1,"price":1234}` + "\n" + `{"id":2}` + "\n"},
 		{"thousands or thousandths", "id,price\n1,\"1,234\"\n", "line 2, column price: 1,234 can have",
-			Import{Decimal: "."}, `{"id":1,"price":1234}` + "\n"},
+			Options{Decimal: "."}, `{"id":1,"price":1234}` + "\n"},
 		{"no id", "sku,price\na,9\n", "line 1: none of the columns sku, price has the id: --id-column",
-			Import{IDColumn: "sku"}, `{"sku":"a","price":9}` + "\n"},
+			Options{IDColumn: "sku"}, `{"sku":"a","price":9}` + "\n"},
 		{"a delimiter", "id,a;b\n1,2;3\n", "--delimiter",
-			Import{Delimiter: ","}, `{"id":1,"a;b":"2;3"}` + "\n"},
+			Options{Delimiter: ","}, `{"id":1,"a;b":"2;3"}` + "\n"},
 		{"an encoding", "id,title\n1," + encoded(t, simplifiedchinese.GBK, "中文文档，保存为另一种编码") + "\n", "line 2: the text is not UTF-8: --encoding",
-			Import{Encoding: "gbk"}, `{"id":1,"title":"中文文档，保存为另一种编码"}` + "\n"},
+			Options{Encoding: "gbk"}, `{"id":1,"title":"中文文档，保存为另一种编码"}` + "\n"},
 		{"Cyrillic", "id,title\n1," + encoded(t, charmap.Windows1251, "Мастер и Маргарита") + "\n", "line 2: the text is not UTF-8: --encoding",
-			Import{Encoding: "windows-1251"}, `{"id":1,"title":"Мастер и Маргарита"}` + "\n"},
+			Options{Encoding: "windows-1251"}, `{"id":1,"title":"Мастер и Маргарита"}` + "\n"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got, _, err := readAll(t, "a.csv", tt.text, Import{}); err == nil || !strings.Contains(err.Error(), tt.message) {
+			if got, _, err := readAll(t, "a.csv", tt.text, Options{}); err == nil || !strings.Contains(err.Error(), tt.message) {
 				t.Errorf("%v, want %s; got %s", err, tt.message, got)
 			}
 			if got, report, err := readAll(t, "a.csv", tt.text, tt.im); err != nil || got != tt.want {
@@ -197,7 +198,7 @@ func TestEncodingsOfDatabases(t *testing.T) {
 	for _, tt := range []struct{ name, cell, want string }{
 		{"WIN1252", "\x80", "€"}, {"LATIN9", "\xa4", "€"}, {"EUC_JP", "\xc7\xad", "猫"}, {"utf8mb4", "ñ", "ñ"},
 	} {
-		got, _, err := readAll(t, "a.csv", "id\n"+tt.cell, Import{Encoding: tt.name})
+		got, _, err := readAll(t, "a.csv", "id\n"+tt.cell, Options{Encoding: tt.name})
 		if err != nil || got != `{"id":"`+tt.want+"\"}\n" {
 			t.Errorf("%s: %s, %v", tt.name, got, err)
 		}
@@ -224,7 +225,7 @@ func TestColumnTypes(t *testing.T) {
 			text += fmt.Sprintf("%d,%s\n", i, cell)
 			expected += fmt.Sprintf(`{"id":%d,"c":%s}`+"\n", i, strings.Fields(want)[i])
 		}
-		if got, report, err := readAll(t, "a.csv", text, Import{}); err != nil || got != expected {
+		if got, report, err := readAll(t, "a.csv", text, Options{}); err != nil || got != expected {
 			t.Errorf("%s: %v, %s%s", cells, err, report, got)
 		}
 	}
@@ -241,7 +242,7 @@ func TestRejectedLines(t *testing.T) {
 		{"a.json", "[\n{\"id\":1}\n]\n", "", "{\"id\":1}\n"},
 		{"a.json", "{\n\"id\":1\n}\n{\n\"id\":2\n}\n", "", "{\"id\":1}\n{\"id\":2}\n"},
 	} {
-		got, report, err := readAll(t, tt.name, tt.text, Import{})
+		got, report, err := readAll(t, tt.name, tt.text, Options{})
 		if err != nil || got != tt.want || report != tt.report {
 			t.Errorf("%q: %v\n%s%s", tt.text, err, report, got)
 		}
@@ -252,7 +253,7 @@ func TestRejectedLines(t *testing.T) {
 		"[]\n[]":                          "line 2: there is more text after the array",
 		"<html>\n<body>":                  "line 1: is not valid JSON",
 	} {
-		if _, _, err := readAll(t, "a.json", text, Import{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := readAll(t, "a.json", text, Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
@@ -272,9 +273,9 @@ func FuzzText(f *testing.F) {
 		if isJSON {
 			name = "a.json"
 		}
-		got, _, _ := readAll(t, name, string(text), Import{NewIDs: true})
-		exact, _, _ := readAll(t, name, string(text), Import{NewIDs: true, Dialect: dialectPostgres})
-		escaped, _, _ := readAll(t, name, string(text), Import{NewIDs: true, Dialect: dialectMySQL, Columns: "a,b"})
+		got, _, _ := readAll(t, name, string(text), Options{NewIDs: true})
+		exact, _, _ := readAll(t, name, string(text), Options{NewIDs: true, Dialect: dialectPostgres})
+		escaped, _, _ := readAll(t, name, string(text), Options{NewIDs: true, Dialect: dialectMySQL, Columns: "a,b"})
 		got += exact + escaped
 		for d := jsontext.NewDecoder(strings.NewReader(got)); ; {
 			if _, err := d.ReadValue(); err == io.EOF {

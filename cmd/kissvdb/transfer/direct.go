@@ -26,37 +26,37 @@ type scriptLimits struct {
 	step        int   // the size of a request within that transaction
 }
 
-func (im *Import) scriptLimits() scriptLimits {
-	return cmp.Or(im.limits, scriptLimits{request: maxScript, transaction: 60 << 20, step: batchBytes})
+func (l *Loader) effectiveLimits() scriptLimits {
+	return cmp.Or(l.limits, scriptLimits{request: maxScript, transaction: 60 << 20, step: batchBytes})
 }
 
-func (im *importer) isSmall() bool { return im.src.size < im.scriptLimits().request }
+func (l *Loader) isSmall() bool { return l.src.size < l.effectiveLimits().request }
 
 var errUnfinished = errors.New("the script has BEGIN without COMMIT: it is cut off, or the dump has failed")
 
 // sendScript runs the script in the cluster.
-func (im *importer) sendScript(ctx context.Context) error {
-	s, err := im.survey(ctx)
+func (l *Loader) sendScript(ctx context.Context) error {
+	s, err := l.survey(ctx)
 	if err != nil || s.statements == 0 {
 		return err
 	}
 	unenforced := s.cascades.unenforced()
-	fits := s.size <= im.scriptLimits().transaction && !im.checkpoint.resumed
+	fits := s.size <= l.effectiveLimits().transaction && !l.checkpoint.resumed
 	switch {
-	case im.isSmall():
-		return im.sendAtomically(ctx, s, im.sendRequest)
+	case l.isSmall():
+		return l.sendAtomically(ctx, s, l.sendRequest)
 	case s.unfinished:
 		return errUnfinished
 	case fits && (s.deletesParents || s.deletesCopied || unenforced > 0):
-		return im.sendAtomically(ctx, s, im.sendTransaction)
+		return l.sendAtomically(ctx, s, l.sendTransaction)
 	case unenforced > 0:
 		return fmt.Errorf("line %d: the script can delete rows while foreign keys are off, but must be committed in parts, "+
 			"between which they are on: divide it into scripts of less than %d MiB, "+
 			"or pass --keep-orphans and run PRAGMA foreign_key_check afterwards",
-			unenforced, im.scriptLimits().transaction>>20)
+			unenforced, l.effectiveLimits().transaction>>20)
 	}
-	im.checksAtOnce = s.onDelete && s.deletesParents && s.lastRefilled > 0
-	return im.copy(ctx, &scriptParts{session: s.open(im.src), lastDeletion: s.lastDeletion})
+	l.checksAtOnce = s.onDelete && s.deletesParents && s.lastRefilled > 0
+	return l.copy(ctx, &scriptParts{session: s.open(l.src), lastDeletion: s.lastDeletion})
 }
 
 // A sender runs a pragma, unless that is empty, and then a script, all or nothing. If the cluster refuses a statement,
@@ -65,8 +65,8 @@ type sender func(ctx context.Context, pragma string, script rowReader) error
 
 // sendAtomically runs the script. If that violates a foreign key, it tries again with a check at the end, because the
 // sqlite3 shell accepts rows in any order.
-func (im *importer) sendAtomically(ctx context.Context, s *survey, send sender) error {
-	err := send(ctx, "", s.open(im.src))
+func (l *Loader) sendAtomically(ctx context.Context, s *survey, send sender) error {
+	err := send(ctx, "", s.open(l.src))
 	refused, ok := errors.AsType[*client.Error](err)
 	if !ok || !concernsForeignKey(err) {
 		return err
@@ -76,7 +76,7 @@ func (im *importer) sendAtomically(ctx context.Context, s *survey, send sender) 
 		// A deferred check would let a deletion cascade, and would be satisfied once the parents are back.
 		pragma = checkKeysLast
 	}
-	if again := send(ctx, pragma, s.open(im.src)); !errors.Is(again, client.ErrSQLite) || wasAborted(again) {
+	if again := send(ctx, pragma, s.open(l.src)); !errors.Is(again, client.ErrSQLite) || wasAborted(again) {
 		return again
 	}
 	return err
@@ -101,7 +101,7 @@ func eachStatement(script rowReader, do func(row) error) error {
 }
 
 // sendRequest is the sender that uses one request.
-func (im *importer) sendRequest(ctx context.Context, pragma string, script rowReader) error {
+func (l *Loader) sendRequest(ctx context.Context, pragma string, script rowReader) error {
 	var text strings.Builder
 	if pragma != "" {
 		text.WriteString(pragma + ";\n")
@@ -113,23 +113,23 @@ func (im *importer) sendRequest(ctx context.Context, pragma string, script rowRe
 	if err != nil {
 		return err
 	}
-	if err := im.run(ctx, text.String()); err != nil {
+	if err := l.run(ctx, text.String()); err != nil {
 		return err
 	}
 	if pragma != "" {
-		im.checkpoint.Written--
+		l.checkpoint.Written--
 	}
 	return nil
 }
 
 // sendTransaction is the sender that uses a transaction of several requests.
-func (im *importer) sendTransaction(ctx context.Context, pragma string, script rowReader) error {
-	if im.KeepOrphans {
+func (l *Loader) sendTransaction(ctx context.Context, pragma string, script rowReader) error {
+	if l.KeepOrphans {
 		pragma = uncheckedKeys
 	}
-	steps := &scriptSteps{importer: im}
+	steps := &scriptSteps{Loader: l}
 	options := client.SQLTxOptions{KeepAlive: true, Timeout: 15 * time.Second}
-	err := withMaxTimeout(im.Client).Transact(ctx, options, func(tx *client.SQLTx) error {
+	err := withMaxTimeout(l.Client).Transact(ctx, options, func(tx *client.SQLTx) error {
 		steps.tx = tx
 		if _, err := tx.Script(ctx, cmp.Or(pragma, noOperation), nil); err != nil {
 			return err
@@ -140,14 +140,14 @@ func (im *importer) sendTransaction(ctx context.Context, pragma string, script r
 		return steps.send(ctx, steps.pending)
 	})
 	if err == nil {
-		im.checkpoint.Written = steps.sent
+		l.checkpoint.Written = steps.sent
 	}
 	return err
 }
 
 // scriptSteps collects statements into the requests of a transaction.
 type scriptSteps struct {
-	*importer
+	*Loader
 	tx      *client.SQLTx
 	pending []row
 	bytes   int // the size of the pending statements
@@ -155,7 +155,7 @@ type scriptSteps struct {
 }
 
 func (s *scriptSteps) add(ctx context.Context, r row) error {
-	if s.bytes >= s.scriptLimits().step {
+	if s.bytes >= s.effectiveLimits().step {
 		if err := s.send(ctx, s.pending); err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func keptBySQLite(t *testing.T, setup, script string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer twin.conn.Close()
+	defer twin.close()
 	if err := twin.exec(keysOn + setup); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func keptBySQLite(t *testing.T, setup, script string) []string {
 
 func expectKept(t *testing.T, c *client.Client, want []string) {
 	t.Helper()
-	got := populatedRows(t, cluster{c})
+	got := populatedRows(t, cluster{client: c})
 	if slices.ContainsFunc(want, func(row string) bool { return !slices.Contains(got, row) }) {
 		t.Errorf("the cluster has %v, but SQLite keeps %v", got, want)
 	}
@@ -156,7 +156,7 @@ func TestDumpsInParts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dropAll(t, c)
 			mustRun(t, c, populated+tt.setup)
-			want := populatedRows(t, cluster{c})
+			want := populatedRows(t, cluster{client: c})
 			if tt.failure == "" {
 				want = keptBySQLite(t, populated+tt.setup, keysOff+tt.script)
 			}
@@ -208,7 +208,7 @@ func TestLongRebuild(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
 	mustRun(t, c, populated+"CREATE TABLE filler (a);")
-	want := populatedRows(t, cluster{c})
+	want := populatedRows(t, cluster{client: c})
 	filler := strings.Repeat("INSERT INTO filler VALUES (length('"+strings.Repeat("x", maxScript/100)+"'));\n", 100)
 	for _, tt := range [][3]string{{"NOT NULL", "line 104, INSERT INTO fresh", "[0]"}, {"", "", "[100]"}} {
 		if _, report := importText(t, c, "sql", "a.sql", keysOff+filler+rebuildOf("p", tt[0]), Import{}); !mentions(report, tt[1]) {
@@ -234,7 +234,7 @@ func TestInterruptedRebuild(t *testing.T) {
 	nodes := startSQLCluster(t)
 	c := nodes.Client()
 	mustRun(t, c, populated)
-	want := populatedRows(t, cluster{c})
+	want := populatedRows(t, cluster{client: c})
 	// After the filler, a full batch would end between DROP TABLE and RENAME.
 	filler := strings.Repeat("UPDATE p SET up = up;", batchRows-4)
 	for script, im := range map[string]Import{

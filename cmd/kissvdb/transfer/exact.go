@@ -22,7 +22,7 @@ const (
 // every row has all cells, and every character of a cell is data.
 type exactTable struct {
 	*table
-	model   model
+	kind    Kind
 	columns []exactColumn
 	whole   int // the index of the column that holds whole documents, or -1
 
@@ -113,10 +113,10 @@ func (t *exactTable) readHeader() (err error) {
 func (t *exactTable) declareColumns() {
 	t.whole = -1
 	meta := -1
-	switch t.model.(type) {
-	case *documents:
+	switch t.kind {
+	case KindDocuments:
 		t.whole = findColumn(t.names, wholeMember)
-	case *vectors:
+	case KindVectors:
 		meta = findColumn(t.names, metaNames...)
 	}
 	t.columns = make([]exactColumn, len(t.names))

@@ -134,8 +134,7 @@ func (t *exactTable) reportText(c *exactColumn, name string) {
 
 // isVector reports whether the destination reads text as a vector.
 func (t *exactTable) isVector(text string) bool {
-	_, ok := t.model.(*vectors)
-	return ok && looksLikeVector(quote(text))
+	return t.kind == KindVectors && looksLikeVector(quote(text))
 }
 
 // chooseForNumbers returns and reports the kind of an undeclared column in which every value is a number. The column

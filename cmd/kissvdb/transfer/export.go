@@ -1,23 +1,19 @@
 package transfer
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
 // An Export writes data from a cluster to a file.
@@ -37,35 +33,40 @@ type Export struct {
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
-// Run exports the data and returns the number of rows. After an *IncompleteError, the file has all other data.
+// Run exports the data and returns the number of rows. After an *sqldb.IncompleteError, the file has all other data.
 func (ex *Export) Run(ctx context.Context) (written int, err error) {
-	bar := newBar(ex.Bar, 0)
+	bar := newBar(ex.Bar)
 	defer bar.clear()
 	count := func() {
 		written++
 		bar.show(0, written)
 	}
 	notes := bar.above(ex.Report)
-	model, format, err := ex.choose(ctx, notes)
+	model, target, err := chooseModel(ex.From, "", "", notes)
 	if err != nil {
 		return 0, err
 	}
-	table := &tableWriter{delimiter: ",", plain: ex.Plain, postgres: ex.Dialect == dialectPostgres}
-	if ids := model.ids(); ids != nil {
-		table.idName = ids[0]
+	encoder, err := NewEncoder(ex.File, Options{Format: ex.Format, Dialect: ex.Dialect, Plain: ex.Plain}, target)
+	if err != nil {
+		return 0, err
 	}
-	table.sql, _ = model.(*sqlTable)
-	if format.isDump() {
-		err := ex.dump(ctx, format, table.sql, notes, count)
+	table, isTable := model.(*sqlTable)
+	if isTable {
+		if err := table.describe(ctx, ex.Client); err != nil {
+			return 0, err
+		}
+		if !table.hasColumns() {
+			return 0, &client.Error{Code: client.ErrNotFound, Message: "there is no table " + table.name, Operation: -1}
+		}
+	}
+	if encoder.Format.isDump() {
+		err := ex.dump(ctx, encoder.Format, table, notes, count)
 		return written, err
 	}
 	data := func(yield func(row, error) bool) {
-		for r, err := range model.read(ctx, ex.Client) {
+		for r, err := range model.(lister).read(ctx, ex.Client) {
 			if err == nil {
 				count()
-				if r.vector != nil && format != formatNPY {
-					r.members = slices.Insert(r.members, 1, vectorMember(r.vector))
-				}
 			}
 			if !yield(r, err) {
 				return
@@ -77,62 +78,20 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 		}
 	}
 	switch {
-	case format == formatNPY:
+	case encoder.Format == formatNPY:
 		err = replaceFile(ex.File+sidecarSuffix, func(sidecar *os.File) error {
 			return replaceFile(ex.File, func(f *os.File) error { return encodeNPY(f, sidecar, data) })
 		})
 	case ex.File == "-":
-		err = encode(ex.Stdout, format, data, table)
+		err = encoder.Encode(ex.Stdout, data)
 	default:
-		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, table) })
+		err = replaceFile(ex.File, func(f *os.File) error { return encoder.Encode(f, data) })
 	}
 	if err != nil {
 		return written, err
 	}
-	table.report(notes)
-	return written, ex.checkTable(ctx, table.sql)
-}
-
-// choose validates the options and returns the model and the format.
-func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, error) {
-	model, err := chooseModel(ex.From, "", notes)
-	if err != nil {
-		return nil, "", err
-	}
-	format, err := ex.chooseFormat(model)
-	if err != nil {
-		return nil, "", err
-	}
-	table, isTable := model.(*sqlTable)
-	if !isTable || !format.isDump() {
-		err = checkFormat(format, model)
-	}
-	if err == nil && ex.File == "-" && (format == formatNPY || format == formatSQLite) {
-		err = usage.Invalid("--format", string(format)+" needs a file: name it with -o")
-	}
-	if err == nil && isTable {
-		if err = table.describe(ctx, ex.Client); err == nil && len(table.columns) == 0 {
-			err = &client.Error{Code: client.ErrNotFound, Message: "there is no table " + table.name, Operation: -1}
-		}
-	}
-	return model, format, err
-}
-
-// chooseFormat returns the format of the file. A dialect implies CSV for standard output, and for a name that promises
-// no other content, as .gz or .xlsx would.
-func (ex *Export) chooseFormat(m model) (format, error) {
-	f, err := findFormat(ex.Format, ex.File, m)
-	extension := strings.ToLower(filepath.Ext(ex.File))
-	switch {
-	case ex.Dialect == "":
-	case ex.Dialect != dialectPostgres:
-		return "", usage.Invalidf("--dialect", "must be %s for an export, not %q", dialectPostgres, ex.Dialect)
-	case ex.Format == "" && (extension == "" || extension == ".txt"):
-		return findFormat(string(formatCSV), ex.File, m)
-	case err == nil && f != formatCSV && f != formatTSV:
-		return "", usage.Invalid("--dialect", "is for csv and tsv, but the --format is "+string(f))
-	}
-	return f, err
+	encoder.Report(notes)
+	return written, ex.checkTable(ctx, table)
 }
 
 // dump writes a dump of table, or of the whole SQL database if table is nil. It calls
@@ -142,7 +101,7 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 	if table != nil {
 		only = []string{table.name}
 	}
-	db := cluster{ex.Client}
+	db := cluster{client: ex.Client}
 	objects, err := readSchema(ctx, db, only...)
 	if err != nil {
 		return err
@@ -152,7 +111,7 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 			"moments: for a consistent copy, pause the writes or take a backup")
 	})
 	stmts := func(yield func(dumpStatement, error) bool) {
-		for c, err := range db.dump(ctx, objects, split, only...) {
+		for c, err := range dumpCluster(ctx, db, objects, split, only...) {
 			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sequenceTable)
 			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, intoSequence) {
 				count()
@@ -173,13 +132,13 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 	return cmp.Or(err, checkComplete(objects))
 }
 
-// checkTable returns an *IncompleteError if the exported rows of a table lack their text. The table may be nil.
+// checkTable returns an *sqldb.IncompleteError if the exported rows of a table lack their text. The table may be nil.
 func (ex *Export) checkTable(ctx context.Context, table *sqlTable) error {
 	// A full-text table has a hidden column with its own name.
 	if table == nil || !table.hasHidden(table.name) {
 		return nil
 	}
-	objects, err := readSchema(ctx, cluster{ex.Client}, table.name)
+	objects, err := readSchema(ctx, cluster{client: ex.Client}, table.name)
 	return cmp.Or(err, checkComplete(objects))
 }
 
@@ -208,50 +167,4 @@ func replaceFile(path string, write func(*os.File) error) error {
 		return errors.Join(err, os.Remove(part))
 	}
 	return nil
-}
-
-// encode writes the rows in data in the given text format. table is used only for CSV and TSV.
-func encode(to io.Writer, format format, data iter.Seq2[row, error], table *tableWriter) error {
-	out := bufio.NewWriterSize(to, 64<<10)
-	var err error
-	switch format {
-	case formatTSV:
-		table.delimiter = "\t"
-		err = table.encode(out, data)
-	case formatCSV:
-		err = table.encode(out, data)
-	case formatJSON:
-		err = encodeJSON(out, "[\n", ",\n", "\n]\n", data)
-	default:
-		err = encodeJSON(out, "", "\n", "\n", data)
-	}
-	return errors.Join(err, out.Flush())
-}
-
-// encodeJSON writes each row as a JSON object. The three string arguments are the text to write before the
-// first object, between two objects, and after the last object.
-func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2[row, error]) error {
-	var object []byte
-	for r, err := range data {
-		if err != nil {
-			return err
-		}
-		if object == nil {
-			_, _ = out.WriteString(before) // a write error is reported by a later Write or Flush
-		} else {
-			_, _ = out.WriteString(between)
-		}
-		object = appendObject(object[:0], r.members)
-		if _, err := out.Write(object); err != nil {
-			return err
-		}
-	}
-	if object == nil {
-		if before != "" {
-			_, _ = out.WriteString("[]\n") // a write error is reported by Flush
-		}
-		return nil
-	}
-	_, err := out.WriteString(after)
-	return err
 }

@@ -30,27 +30,27 @@ func lacking(err error) string {
 
 // checkExtensions returns an error that names all tables and indexes of f that cannot be copied, because they need
 // an extension.
-func (im *importer) checkExtensions(ctx context.Context, f *sqliteFile) (err error) {
+func (l *Loader) checkExtensions(ctx context.Context, f *sqliteFile) (err error) {
 	objects, err := listSchema(ctx, f, "type IN ('table', 'index')")
 	if err != nil {
 		return err
 	}
 	var kept []schemaObject
-	if im.SkipExisting {
-		if kept, err = listSchema(ctx, cluster{im.Client}, "true"); err != nil {
+	if l.SkipExisting {
+		if kept, err = listSchema(ctx, cluster{client: l.Client}, "true"); err != nil {
 			return err
 		}
 	}
-	trial, err := openSQLite("schema", "memory")
+	trial, err := openMemory()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, trial.conn.Close()) }()
+	defer func() { err = errors.Join(err, trial.close()) }()
 	var problems []string
 	for _, obj := range groupByOwner(objects) {
-		lacks := lacking(trial.declare(obj))
+		lacks := lacking(declare(trial, obj))
 		// An object that the cluster has is not created, so it is enough that the rows can be read.
-		if lacks != "" && (findObject(kept, obj) == nil || !f.readable(ctx, obj.owner)) {
+		if lacks != "" && (findObject(kept, obj) == nil || !readable(ctx, f, obj.owner)) {
 			problems = append(problems, fmt.Sprintf("the %s %s cannot be imported (%s)", obj.kind, obj.name, lacks))
 		}
 	}
@@ -77,21 +77,21 @@ func groupByOwner(objects []schemaObject) (grouped []schemaObject) {
 // declare creates an object in a trial database, and keeps it only in the connection's memory. Each CREATE scans
 // sqlite_schema, so filling that table would take quadratic time. If a virtual table cannot be created, SQLite may
 // reload the schema and thus forget the earlier objects.
-func (f *sqliteFile) declare(obj schemaObject) error {
+func declare(f *sqliteFile, obj schemaObject) error {
 	if err := f.exec(obj.sql); err != nil {
 		return err
 	}
 	return f.exec("PRAGMA writable_schema=ON; DELETE FROM sqlite_schema; PRAGMA writable_schema=OFF")
 }
 
-func (f *sqliteFile) readable(ctx context.Context, table string) bool {
+func readable(ctx context.Context, f *sqliteFile, table string) bool {
 	scan, err := f.tableScan(ctx, table)
-	return err == nil && f.compile("SELECT 1 FROM "+scan) == nil
+	return err == nil && compile(f, "SELECT 1 FROM "+scan) == nil
 }
 
 // withSchemaWarnings runs load, and then warns about the objects that it has created and that need an extension.
-func (im *importer) withSchemaWarnings(ctx context.Context, load func(context.Context) error) error {
-	before, err := listSchema(ctx, cluster{im.Client}, "true")
+func (l *Loader) withSchemaWarnings(ctx context.Context, load func(context.Context) error) error {
+	before, err := listSchema(ctx, cluster{client: l.Client}, "true")
 	if errors.Is(err, client.ErrForbidden) {
 		return load(ctx) // A token that may only write can still import an SQLite file.
 	}
@@ -102,26 +102,26 @@ func (im *importer) withSchemaWarnings(ctx context.Context, load func(context.Co
 		return err
 	}
 	// The data is written, so a failed check does not fail the import.
-	if err := im.warnAboutSchema(ctx, before); err != nil {
-		fmt.Fprintf(im.notes, "warning: the schema was not checked for missing functions: %v\n", err)
+	if err := l.warnAboutSchema(ctx, before); err != nil {
+		fmt.Fprintf(l.notes, "warning: the schema was not checked for missing functions: %v\n", err)
 	}
 	return nil
 }
 
 // warnAboutSchema warns about the cluster's objects that need an extension, except for the objects in before.
-func (im *importer) warnAboutSchema(ctx context.Context, before []schemaObject) (err error) {
-	objects, err := listSchema(ctx, cluster{im.Client}, "true")
+func (l *Loader) warnAboutSchema(ctx context.Context, before []schemaObject) (err error) {
+	objects, err := listSchema(ctx, cluster{client: l.Client}, "true")
 	if err != nil || slices.Equal(objects, before) {
 		return err
 	}
-	trial, err := openSQLite("schema", "memory")
+	trial, err := openMemory()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, trial.conn.Close()) }()
+	defer func() { err = errors.Join(err, trial.close()) }()
 	for _, obj := range objects {
 		if obj.kind != "trigger" {
-			_ = trial.declare(obj) // This can fail for sqlite_sequence, which SQLite creates itself.
+			_ = declare(trial, obj) // This can fail for sqlite_sequence, which SQLite creates itself.
 		}
 	}
 	existed := map[schemaObject]bool{}
@@ -132,8 +132,8 @@ func (im *importer) warnAboutSchema(ctx context.Context, before []schemaObject) 
 		if existed[obj] {
 			continue
 		}
-		if lacks := lacking(trial.use(ctx, obj)); lacks != "" {
-			fmt.Fprintf(im.notes, "warning: the %s %s is imported, but statements that use it can fail: %s\n",
+		if lacks := lacking(use(ctx, trial, obj)); lacks != "" {
+			fmt.Fprintf(l.notes, "warning: the %s %s is imported, but statements that use it can fail: %s\n",
 				obj.kind, obj.name, lacks)
 		}
 	}
@@ -141,35 +141,35 @@ func (im *importer) warnAboutSchema(ctx context.Context, before []schemaObject) 
 }
 
 // use compiles statements that use a view, a trigger or the defaults of a table, and returns their errors.
-func (f *sqliteFile) use(ctx context.Context, obj schemaObject) error {
+func use(ctx context.Context, f *sqliteFile, obj schemaObject) error {
 	switch name := sqlite3.QuoteIdentifier(obj.name); obj.kind {
 	case "table":
-		return f.compile("INSERT INTO " + name + " DEFAULT VALUES")
+		return compile(f, "INSERT INTO "+name+" DEFAULT VALUES")
 	case "view":
-		return f.compile("SELECT * FROM " + name)
+		return compile(f, "SELECT * FROM "+name)
 	case "trigger":
-		return f.useTrigger(ctx, obj)
+		return useTrigger(ctx, f, obj)
 	}
 	return nil
 }
 
 // useTrigger creates a trigger, and compiles every kind of write to its table. It drops a trigger that needs an
 // extension, so that the next triggers are not blamed for it.
-func (f *sqliteFile) useTrigger(ctx context.Context, trigger schemaObject) error {
+func useTrigger(ctx context.Context, f *sqliteFile, trigger schemaObject) error {
 	table := &schemaTable{name: trigger.owner}
 	if err := table.describe(ctx, f, ""); err != nil {
 		return err
 	}
-	if err := f.declare(trigger); err != nil {
+	if err := declare(f, trigger); err != nil {
 		return err
 	}
 	name := sqlite3.QuoteIdentifier(table.name)
 	columns := strings.Join(quoteNames(table.columns), ",")
 	values := strings.Join(slices.Repeat([]string{"?"}, len(table.columns)), ",")
 	err := errors.Join(
-		f.compile(table.insert()+" VALUES ("+values+")"),
-		f.compile("UPDATE "+name+" SET ("+columns+") = ("+values+")"),
-		f.compile("DELETE FROM "+name),
+		compile(f, table.insert()+" VALUES ("+values+")"),
+		compile(f, "UPDATE "+name+" SET ("+columns+") = ("+values+")"),
+		compile(f, "DELETE FROM "+name),
 	)
 	if lacking(err) == "" {
 		return nil
@@ -178,4 +178,4 @@ func (f *sqliteFile) useTrigger(ctx context.Context, trigger schemaObject) error
 }
 
 // compile returns the error of preparing a statement, which it does not run.
-func (f *sqliteFile) compile(sql string) error { return f.exec("EXPLAIN " + sql) }
+func compile(f *sqliteFile, sql string) error { return f.exec("EXPLAIN " + sql) }

@@ -71,30 +71,3 @@ func TestUnusableObjects(t *testing.T) {
 		}
 	}
 }
-
-// TestTrialSchemaStaysEmpty checks that the cost of declaring an object does not depend on the earlier objects, and that
-// these remain usable.
-func TestTrialSchemaStaysEmpty(t *testing.T) {
-	t.Parallel()
-	trial, err := openSQLite("schema", "memory")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer trial.conn.Close()
-	for _, sql := range []string{
-		"CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE)",
-		"CREATE VIRTUAL TABLE words USING fts5 (w)",
-		"CREATE VIRTUAL TABLE boxes USING rtree (id, x, y)",
-		"CREATE INDEX i ON t (a)",
-		"CREATE VIEW v AS SELECT shout(w) FROM t INDEXED BY i, words, boxes",
-	} {
-		if err := trial.declare(schemaObject{sql: sql}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if trial.exists(t.Context(), "SELECT 1 FROM sqlite_schema") {
-		t.Error("sqlite_schema has rows")
-	}
-	expectText(t, lacking(trial.compile("SELECT * FROM missing")), "")
-	expectText(t, lacking(trial.compile("SELECT * FROM v")), "no such function: shout")
-}

@@ -98,7 +98,7 @@ func (f *FolderImport) newImporter() (im *folderImporter, err error) {
 	if !ok || collection == "" {
 		return nil, fmt.Errorf("%s is a directory: import it into doc/NAME, or import its files one at a time", f.Folder)
 	}
-	bar := newBar(f.Bar, 0)
+	bar := newBar(f.Bar)
 	im = &folderImporter{client: f.Client.Linearizable(), collection: collection, notes: bar.above(f.Report), bar: bar}
 	if f.Encoding != "" {
 		if im.charset, err = findEncoding(f.Encoding); err != nil {
@@ -130,7 +130,7 @@ func (f *FolderImport) chooseSource() (string, error) {
 
 // storeAll reads and stores the files in batches.
 func (im *folderImporter) storeAll(ctx context.Context, files []textFile) error {
-	im.bar.size = int64(len(files))
+	im.bar.reset(int64(len(files)))
 	var batch []fileDocument
 	size := 0
 	for i, file := range files {

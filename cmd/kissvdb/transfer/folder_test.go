@@ -80,7 +80,7 @@ func (f *textFolder) expectDocuments(want map[string]string) {
 
 func TestFolder(t *testing.T) {
 	t.Parallel()
-	f := newTextFolder(t, start(t))
+	f := newTextFolder(t, startNode(t))
 	f.write("guides/pumps.MD", "\uFEFF# Pumps\r\nRinse.")
 	f.write("old.md/empty.Txt", "")
 	for _, id := range []string{".hidden.md", ".git/a.md", "guides/.drafts/a.md", "picture.png", "md"} {
@@ -120,7 +120,7 @@ func TestFolder(t *testing.T) {
 
 func TestFolderThatIsALink(t *testing.T) {
 	t.Parallel()
-	f := newTextFolder(t, start(t))
+	f := newTextFolder(t, startNode(t))
 	f.write("a.md", "A")
 	link := filepath.Join(t.TempDir(), ".current")
 	f.must(os.Symlink(f.Folder, link))
@@ -131,7 +131,7 @@ func TestFolderThatIsALink(t *testing.T) {
 
 func TestFolderRejectsFiles(t *testing.T) {
 	t.Parallel()
-	f := newTextFolder(t, start(t))
+	f := newTextFolder(t, startNode(t))
 	long := strings.Repeat("n", 130) + ".md"
 	for _, id := range []string{"a.md", "foreign.md", "large.md", "list.md", "huge.md", long, "plain.md", "z.md"} {
 		f.write(id, "text")
@@ -157,7 +157,7 @@ func TestFolderRejectsFiles(t *testing.T) {
 
 func TestFolderIsNotPrunedInDoubt(t *testing.T) {
 	t.Parallel()
-	f := newTextFolder(t, start(t))
+	f := newTextFolder(t, startNode(t))
 	f.Prune = true
 	f.put("gone.md", map[string]any{"source": "manual"})
 	f.write("picture.png", "")
@@ -247,4 +247,9 @@ func TestFolderIsWrittenInBatches(t *testing.T) {
 	if want := 3 + 1 + 3; commits != want {
 		t.Errorf("%d transactions, want %d", commits, want)
 	}
+}
+
+func startNode(t *testing.T) *client.Client {
+	t.Helper()
+	return clienttest.Start(t, 1).Client()
 }

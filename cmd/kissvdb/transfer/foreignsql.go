@@ -35,9 +35,6 @@ var foreignSystems = []foreignSystem{
 	},
 }
 
-const exportTables = "export each table as CSV with a header, and import that into sql/TABLE, " +
-	"with --dialect postgres if it comes from PostgreSQL; for MySQL, use SELECT ... INTO OUTFILE and --dialect mysql"
-
 // refuseForeignDump returns an error if the script is a dump of another system.
 func refuseForeignDump(src *source) error {
 	// A read error can be ignored here, because it recurs when the script is read.

@@ -1,34 +1,10 @@
 package transfer
 
 import (
-	"bufio"
 	"fmt"
 	"strings"
 	"testing"
 )
-
-func TestWideLines(t *testing.T) {
-	t.Parallel()
-	commas := strings.Repeat(",", 3*maxCells)
-	in := &recordReader{dialect: dialect{delimiter: ","}, text: bufio.NewReader(strings.NewReader(commas))}
-	if r, err := in.read(); err != nil || len(r.cells) > maxCells {
-		t.Errorf("the record holds %d cells: %v", len(r.cells), err)
-	}
-	for _, tt := range []struct{ name, dialect, text, rows, message string }{
-		{"empty cells", "", "id,a\n" + commas + "\n1,x" + commas, `{"id":1,"a":"x"}`, ""},
-		{"a late value", "", "id,a\n" + commas + "y\n1,x", `{"id":1,"a":"x"}`, "line 2: has more than 100000 cells"},
-		{"a header", "", "id,a" + commas + "b\n1,x", "", "line 1: has more than 100000 cells"},
-		{"a dialect", dialectPostgres, "id,a\n" + commas, "", "line 2: has 300001 cells"},
-	} {
-		got, report, err := readAll(t, "a.csv", tt.text, Import{Dialect: tt.dialect})
-		if err != nil {
-			report += err.Error()
-		}
-		if strings.TrimSpace(got) != tt.rows || !mentions(report, tt.message) {
-			t.Errorf("%s: got %s\n%s", tt.name, got, report)
-		}
-	}
-}
 
 // TestTooManyColumns checks that a file that is too wide for SQL leaves no table behind.
 func TestTooManyColumns(t *testing.T) {

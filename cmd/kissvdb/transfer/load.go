@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -37,61 +39,90 @@ const (
 
 var errDumpTooLarge = errors.New("the dump does not fit in a request")
 
+// A Loader imports an SQL script or a SQLite file.
+type Loader struct {
+	*Writer
+	src *source
+	bar *bar
+	// Merge copies those rows and objects of a file that the cluster lacks. It is called if SkipExisting is set.
+	Merge  func(context.Context, *sqliteFile, *Writer, *bar) error
+	limits scriptLimits // the zero value selects the defaults
+
+	// incomplete is the *sqldb.IncompleteError with which an otherwise successful import ends, or nil.
+	incomplete error
+	closers    []func() error // run in reverse order when Load returns
+}
+
+// Load imports the input. After an *sqldb.IncompleteError, all other data has been written.
+func (l *Loader) Load(ctx context.Context) (err error) {
+	defer func() {
+		for _, closer := range slices.Backward(l.closers) {
+			_ = closer() // The files were only read, or are temporary.
+		}
+	}()
+	if l.src.Format == formatSQLite {
+		err = l.withSchemaWarnings(ctx, l.loadSQLite)
+	} else {
+		err = explainForeignSQL(l.src, l.withSchemaWarnings(ctx, l.loadScript))
+	}
+	return cmp.Or(err, l.incomplete)
+}
+
 // loadSQLite imports a SQLite file.
-func (im *importer) loadSQLite(ctx context.Context) error {
-	f, err := im.openSQLite(im.src.file.Name(), "ro")
+func (l *Loader) loadSQLite(ctx context.Context) error {
+	f, err := l.openSQLite(l.src.name(), "ro")
 	if err != nil {
 		return err
 	}
-	if err := im.checkExtensions(ctx, f); err != nil {
+	if err := l.checkExtensions(ctx, f); err != nil {
 		return err
 	}
 	objects, err := readSchema(ctx, f)
 	if err != nil {
 		return err
 	}
-	im.incomplete = checkComplete(objects)
-	if im.SkipExisting {
-		return im.mergeFile(ctx, f)
+	l.incomplete = checkComplete(objects)
+	if l.SkipExisting {
+		return l.Merge(ctx, f, l.Writer, l.bar)
 	}
-	if err := im.sendDump(ctx, f); !errors.Is(err, errDumpTooLarge) {
+	if err := l.sendDump(ctx, f); !errors.Is(err, errDumpTooLarge) {
 		return err
 	}
-	return im.sendParts(ctx, f)
+	return l.sendParts(ctx, f)
 }
 
-func (im *importer) openSQLite(path, mode string) (*sqliteFile, error) {
+func (l *Loader) openSQLite(path, mode string) (*sqliteFile, error) {
 	f, err := openSQLite(path, mode)
 	if err == nil {
-		im.src.closers = append(im.src.closers, f.conn.Close)
+		l.closers = append(l.closers, f.close)
 	}
 	return f, err
 }
 
 // loadScript imports a script, such as a dump.
-func (im *importer) loadScript(ctx context.Context) error {
-	if err := refuseForeignDump(im.src); err != nil {
+func (l *Loader) loadScript(ctx context.Context) error {
+	if err := refuseForeignDump(l.src); err != nil {
 		return err
 	}
-	s, err := im.stage(ctx)
+	s, err := l.stage(ctx)
 	switch {
 	case err != nil:
 		return err
-	case im.SkipExisting && s == nil:
+	case l.SkipExisting && s == nil:
 		return usage.Invalid("--skip-existing",
 			"needs a dump: a script that creates its tables, and runs without an error in an empty database")
-	case im.SkipExisting:
-		im.reportRejected(s)
-		return im.mergeFile(ctx, s.file)
+	case l.SkipExisting:
+		l.reportRejected(s)
+		return l.Merge(ctx, s.file, l.Writer, l.bar)
 	case s == nil:
-		return im.sendScript(ctx)
+		return l.sendScript(ctx)
 	}
-	im.checkpoint.Staged = true
-	if im.isSmall() {
-		err := im.sendDump(ctx, s.file)
+	l.checkpoint.Staged = true
+	if l.isSmall() {
+		err := l.sendDump(ctx, s.file)
 		switch {
 		case err == nil:
-			im.checkpoint.Written = s.statements
+			l.checkpoint.Written = s.statements
 			return nil
 		case wasAborted(err):
 			return err
@@ -99,7 +130,7 @@ func (im *importer) loadScript(ctx context.Context) error {
 		// script might rely on foreign key actions such as ON DELETE CASCADE, which were disabled in the
 		// temporary database.
 		case errors.Is(err, client.ErrSQLite):
-			if im.sendScript(ctx) == nil {
+			if l.sendScript(ctx) == nil {
 				return nil
 			}
 			return err
@@ -107,45 +138,29 @@ func (im *importer) loadScript(ctx context.Context) error {
 			return err
 		// The dump is too large for one request, and its data violates a foreign key. Importing it in
 		// several transactions would fail partway, so send the original script in one request.
-		case !im.KeepOrphans && s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
-			return im.sendScript(ctx)
+		case !l.KeepOrphans && s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
+			return l.sendScript(ctx)
 		}
 	}
-	if im.checkpoint.Rows == 0 {
-		im.reportRejected(s)
+	if l.checkpoint.Rows == 0 {
+		l.reportRejected(s)
 	}
-	return im.sendParts(ctx, s.file)
+	return l.sendParts(ctx, s.file)
 }
 
-func (im *importer) reportRejected(s *staged) {
-	im.checkpoint.Rejected = len(s.rejected)
+func (l *Loader) reportRejected(s *staged) {
+	l.checkpoint.Rejected = len(s.rejected)
 	for _, r := range s.rejected {
-		fmt.Fprintf(im.notes, "line %d: %v\n", r.line, r.err)
+		fmt.Fprintf(l.notes, "line %d: %v\n", r.line, r.err)
 	}
-}
-
-// mergeFile imports the rows and schema objects of f that the cluster does not have yet. It implements
-// --skip-existing.
-func (im *importer) mergeFile(ctx context.Context, f *sqliteFile) error {
-	objects, err := selectObjects(ctx, f, nil)
-	if err != nil {
-		return err
-	}
-	c := &copier{Client: im.Client, keepOrphans: im.KeepOrphans, notes: im.notes, bar: im.bar}
-	m, err := planMerge(ctx, c, f, objects)
-	if err != nil {
-		return err
-	}
-	m.extends = true
-	return m.run(ctx, func(_ string, done Result) { im.checkpoint.add(done) })
 }
 
 // sendDump imports a file in one request, or returns errDumpTooLarge.
-func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
+func (l *Loader) sendDump(ctx context.Context, f *sqliteFile) error {
 	var text strings.Builder
 	size := 0
 	err := encodeSQL(&text, func(yield func(dumpStatement, error) bool) {
-		for c, err := range f.dump(ctx, false) {
+		for c, err := range dumpFile(ctx, f, false) {
 			c = dumpStatement{sql: c.text()}
 			size += len(c.sql)
 			if size > maxDump || len(c.sql) > maxStatement {
@@ -159,13 +174,13 @@ func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
 	if err != nil {
 		return err
 	}
-	return im.run(ctx, text.String())
+	return l.run(ctx, text.String())
 }
 
 // sendParts imports a file in as many transactions as needed.
-func (im *importer) sendParts(ctx context.Context, f *sqliteFile) error {
-	im.unit = "statement"
-	return im.copyAll(ctx, statementRows(f.dump(ctx, true)))
+func (l *Loader) sendParts(ctx context.Context, f *sqliteFile) error {
+	l.unit = "statement"
+	return l.copyAll(ctx, statementRows(dumpFile(ctx, f, true)))
 }
 
 // statementRows wraps each statement in a row whose line is the statement's 1-based position.
@@ -180,18 +195,18 @@ func statementRows(stmts iter.Seq2[dumpStatement, error]) iter.Seq2[row, error] 
 	}
 }
 
-func (im *importer) run(ctx context.Context, script string) error {
+func (l *Loader) run(ctx context.Context, script string) error {
 	added := 0
-	if im.KeepOrphans {
+	if l.KeepOrphans {
 		// Replace the PRAGMA with which a dump begins, so that its statements keep their numbers.
 		rest, replaced := strings.CutPrefix(script, checkKeysLast+";")
 		if script = uncheckedKeys + ";" + rest; !replaced {
 			added = 1
 		}
 	}
-	done, err := withMaxTimeout(im.Client).Script(ctx, script, nil)
+	done, err := withMaxTimeout(l.Client).Script(ctx, script, nil)
 	if err == nil {
-		im.checkpoint.Written = done.Statements - added
+		l.checkpoint.Written = done.Statements - added
 	} else if refused, ok := errors.AsType[*client.Error](err); ok && added > 0 && refused.Code == client.ErrSQLite {
 		refused.Operation = max(refused.Operation-added, -1)
 		return fmt.Errorf("%w (--keep-orphans has added one statement before the script)", err)
@@ -211,14 +226,14 @@ type staged struct {
 // stage runs the script in a temporary SQLite database. It returns nil if the script must be sent to the
 // cluster unchanged, because it depends on existing tables or fails with an error that the cluster should
 // report.
-func (im *importer) stage(ctx context.Context) (*staged, error) {
-	if im.checkpoint.resumed && !im.checkpoint.Staged {
+func (l *Loader) stage(ctx context.Context) (*staged, error) {
+	if l.checkpoint.resumed && !l.checkpoint.Staged {
 		return nil, nil
 	}
 	var existing *regexp.Regexp
-	if !im.checkpoint.resumed && !im.SkipExisting {
+	if !l.checkpoint.resumed && !l.SkipExisting {
 		var err error
-		if existing, err = namesPattern(ctx, cluster{im.Client}); err != nil {
+		if existing, err = namesPattern(ctx, cluster{client: l.Client}); err != nil {
 			return nil, err
 		}
 	}
@@ -226,15 +241,15 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	im.src.closers = append(im.src.closers, func() error { return os.RemoveAll(dir) })
+	l.closers = append(l.closers, func() error { return os.RemoveAll(dir) })
 	path := filepath.Join(dir, "staged.db")
-	s, err := im.runLocally(ctx, path, existing)
+	s, err := l.runLocally(ctx, path, existing)
 	if s == nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
 	// Reopen the file. A dump creates virtual tables by writing directly to sqlite_schema, and only a new
 	// connection sees them.
-	if s.file, err = im.openSQLite(path, "rw"); err != nil {
+	if s.file, err = l.openSQLite(path, "rw"); err != nil {
 		return nil, err
 	}
 	objects, err := readSchema(ctx, s.file)
@@ -242,10 +257,10 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 		return nil, ctx.Err()
 	}
 	incomplete := checkComplete(objects)
-	if incomplete != nil && !s.writesSchema && !im.SkipExisting {
+	if incomplete != nil && !s.writesSchema && !l.SkipExisting {
 		return nil, nil // The script has the text that the temporary database has not kept.
 	}
-	im.incomplete = incomplete
+	l.incomplete = incomplete
 	return s, nil
 }
 
@@ -257,12 +272,12 @@ var (
 // runLocally runs the script in a new SQLite database at path. It returns nil if a statement fails, or if
 // the script creates or drops an object that exists in the cluster. The regular expression passed as
 // existing matches the names of the cluster's objects.
-func (im *importer) runLocally(ctx context.Context, path string, existing *regexp.Regexp) (*staged, error) {
+func (l *Loader) runLocally(ctx context.Context, path string, existing *regexp.Regexp) (*staged, error) {
 	f, err := openSQLite(path, "rwc")
 	if err != nil {
 		return nil, err
 	}
-	defer f.conn.Close() //nolint:errcheck // the file is temporary, and is read again
+	defer f.close() //nolint:errcheck // the file is temporary, and is read again
 	f.conn.SetInterrupt(ctx)
 	const pragmas = "PRAGMA foreign_keys=OFF; PRAGMA synchronous=OFF; " +
 		"PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY"
@@ -271,14 +286,14 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 	}
 	s, last := &staged{}, ""
 	failedCopy := false // whether a rejected statement was to copy rows, whose originals must then stay
-	for in := newScriptReader(im.src); ; s.statements++ {
+	for in := newScriptReader(l.src); ; s.statements++ {
 		r, err := in.next()
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return nil, err
 		}
-		im.progress()
+		l.progress()
 		last = r.stmt.sql
 		if hasNoEffect(last) {
 			continue
@@ -290,14 +305,14 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		r.err = f.exec(last)
 		switch {
 		case r.err == nil, fillsVocabulary(last, r.err):
-		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && !im.isSmall():
+		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && !l.isSmall():
 			failedCopy = failedCopy || syntax.HasToken(last, "FROM")
 			s.rejected = append(s.rejected, row{line: r.line, err: r.err})
 		case errors.Is(r.err, sqlite3.FULL), errors.Is(r.err, sqlite3.IOERR):
 			return nil, fmt.Errorf("%s: %w", path, r.err)
 		case lacking(r.err) != "":
 			// The cluster will refuse the statement too, but its error does not name the object.
-			fmt.Fprintf(im.notes, "line %d: %s: %s\n", r.line, clip(last), lacking(r.err))
+			fmt.Fprintf(l.notes, "line %d: %s: %s\n", r.line, clip(last), lacking(r.err))
 			return nil, nil
 		default:
 			return nil, nil
@@ -321,4 +336,12 @@ func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
 		names[i] = regexp.QuoteMeta(name)
 	}
 	return regexp.Compile(`(?i)\W(` + strings.Join(names, "|") + `)(\W|$)`)
+}
+
+var termInsert = regexp.MustCompile(`^INSERT INTO ("[^"]*")+\("term",`)
+
+// fillsVocabulary reports whether a statement has failed with err because it inserts into an fts5vocab table, as the
+// dumps of releases before 0.9 do. Nothing is lost, because that table derives its rows from a full-text table.
+func fillsVocabulary(sql string, err error) bool {
+	return strings.HasSuffix(err.Error(), " may not be modified") && termInsert.MatchString(sql)
 }

@@ -24,7 +24,7 @@ func mustRun(t *testing.T, c *client.Client, script string) {
 // selectText returns the rows of a query, each in brackets.
 func selectText(t *testing.T, c *client.Client, query string) (text string) {
 	t.Helper()
-	for r, err := range (cluster{c}).query(t.Context(), query) {
+	for r, err := range (cluster{client: c}).query(t.Context(), query) {
 		if err != nil {
 			return err.Error()
 		}
@@ -41,7 +41,7 @@ func sqliteBytes(t *testing.T, script string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := f.exec("PRAGMA foreign_keys=OFF;" + script); err != nil || f.conn.Close() != nil {
+	if err := f.exec("PRAGMA foreign_keys=OFF;" + script); err != nil || f.close() != nil {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(path)
@@ -54,7 +54,7 @@ func sqliteBytes(t *testing.T, script string) string {
 func dropAll(t *testing.T, c *client.Client) {
 	t.Helper()
 	script := "PRAGMA foreign_keys=OFF; PRAGMA user_version=0;"
-	for r, err := range (cluster{c}).query(t.Context(), "SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB '*_*' ORDER BY rowid") {
+	for r, err := range (cluster{client: c}).query(t.Context(), "SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB '*_*' ORDER BY rowid") {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -43,14 +43,14 @@ func isSequenceTable(obj schemaObject) bool { return obj.name == sequenceTable }
 // merge that copies them.
 func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaObject) (*merge, error) {
 	m := &merge{copier: c, file: f, objects: objects, tables: map[string]*mergeTable{}}
-	target, err := listSchema(ctx, cluster{c.Client}, "true")
+	target, err := listSchema(ctx, cluster{client: c.Client}, "true")
 	if err != nil {
 		return nil, err
 	}
 	for _, obj := range m.objects {
 		existing := findObject(target, obj)
 		switch {
-		case existing == nil || existing.sameAs(obj):
+		case existing == nil || isSameObject(existing, &obj):
 		case obj.kind == "table" || obj.kind == "view":
 			return nil, conflict("sql/%s is a %s, but the cluster uses that name for a %s",
 				obj.name, obj.kind, existing.kind)
@@ -75,24 +75,13 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 	return m, nil
 }
 
-// findObject returns the element of objects with the same name as obj, or nil. As in SQLite, triggers have
-// a separate namespace.
-func findObject(objects []schemaObject, obj schemaObject) *schemaObject {
-	for i, other := range objects {
-		if syntax.FoldName(other.name) == syntax.FoldName(obj.name) && (other.kind == "trigger") == (obj.kind == "trigger") {
-			return &objects[i]
-		}
-	}
-	return nil
-}
-
-// sameAs reports whether obj and other are of the same kind and belong to the same table. If they also
+// isSameObject reports whether obj and other are of the same kind and belong to the same table. If they also
 // share a name, they are two versions of the same object.
-func (obj *schemaObject) sameAs(other schemaObject) bool {
+func isSameObject(obj, other *schemaObject) bool {
 	return obj.kind == other.kind && syntax.FoldName(obj.owner) == syntax.FoldName(other.owner)
 }
 
-func (obj *schemaObject) drop() client.Statement {
+func drop(obj *schemaObject) client.Statement {
 	return client.Statement{SQL: "DROP " + obj.kind + " " + sqlite3.QuoteIdentifier(obj.name)}
 }
 
@@ -219,7 +208,7 @@ func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]clie
 // reindex rebuilds each external-content full-text index that was copied, or whose content table was
 // copied. Such an index is out of date, because the triggers that maintain it do not fire during the copy.
 func (m *merge) reindex(ctx context.Context) error {
-	target, err := listSchema(ctx, cluster{m.Client}, "type = 'table'")
+	target, err := listSchema(ctx, cluster{client: m.Client}, "type = 'table'")
 	if err != nil {
 		return err
 	}
@@ -228,7 +217,7 @@ func (m *merge) reindex(ctx context.Context) error {
 		copied := findObject(m.objects, existing)
 		stale := copied != nil && copied.table.fullText.rebuilds
 		if !stale && (copied != nil || findObject(m.objects, schemaObject{name: content}) != nil) {
-			if stale, err = canRebuild(ctx, cluster{m.Client}, existing); err != nil {
+			if stale, err = canRebuild(ctx, cluster{client: m.Client}, existing); err != nil {
 				return err
 			}
 		}
@@ -240,4 +229,20 @@ func (m *merge) reindex(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// MergeFile copies the rows and schema objects of f that the cluster does not have yet, and counts them in the
+// checkpoint of w. It implements import --skip-existing for dumps.
+func MergeFile(ctx context.Context, f *sqliteFile, w *Writer, bar *bar) error {
+	objects, err := selectObjects(ctx, f, nil)
+	if err != nil {
+		return err
+	}
+	c := &copier{Client: w.Client, keepOrphans: w.KeepOrphans, notes: w.notes, bar: bar}
+	m, err := planMerge(ctx, c, f, objects)
+	if err != nil {
+		return err
+	}
+	m.extends = true
+	return m.run(ctx, func(_ string, done Result) { w.checkpoint.add(done) })
 }

@@ -51,7 +51,7 @@ func (m *merge) differences(target []schemaObject) (changes []objectChange) {
 		switch existing := findObject(target, *obj); {
 		case existing == nil:
 			changes = append(changes, objectChange{to: obj, from: m.findRenamed(target, obj)})
-		case existing.sameAs(*obj) && existing.sql != obj.sql && obj.kind != "table":
+		case isSameObject(existing, obj) && existing.sql != obj.sql && obj.kind != "table":
 			changes = append(changes, objectChange{to: obj, from: existing})
 		}
 	}
@@ -62,16 +62,16 @@ func (m *merge) differences(target []schemaObject) (changes []objectChange) {
 // occur in the file. It returns nil if there is no such trigger.
 func (m *merge) findRenamed(target []schemaObject, obj *schemaObject) *schemaObject {
 	for i, other := range target {
-		if obj.isRenamedAs(other) && findObject(m.objects, other) == nil {
+		if isRenamed(obj, &other) && findObject(m.objects, other) == nil {
 			return &target[i]
 		}
 	}
 	return nil
 }
 
-// isRenamedAs reports whether obj and other are triggers that differ only in name and formatting.
-func (obj *schemaObject) isRenamedAs(other schemaObject) bool {
-	if obj.kind != "trigger" || !obj.sameAs(other) {
+// isRenamed reports whether obj and other are triggers that differ only in name and formatting.
+func isRenamed(obj, other *schemaObject) bool {
+	if obj.kind != "trigger" || !isSameObject(obj, other) {
 		return false
 	}
 	const afterName = 3 // skips the tokens "CREATE TRIGGER <name>"
@@ -99,7 +99,7 @@ func (m *merge) allows(target []schemaObject, c objectChange) bool {
 // changes returns the schema changes that the merge will make, and prints a warning for each change that it
 // skips.
 func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error) {
-	target, err := listSchema(ctx, cluster{m.Client}, "true")
+	target, err := listSchema(ctx, cluster{client: m.Client}, "true")
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (m *merge) warnOfOtherTriggers(target []schemaObject, all []objectChange, c
 		return
 	}
 	for i, other := range target {
-		if c.to.sameAs(other) && findObject(m.objects, other) == nil && !replaces(all, &target[i]) {
+		if isSameObject(c.to, &other) && findObject(m.objects, other) == nil && !replaces(all, &target[i]) {
 			fmt.Fprintf(m.notes, "warning: sql/%s gets the trigger %s, and keeps %s, which the backup lacks\n",
 				c.to.owner, c.to.name, other.name)
 		}
@@ -143,7 +143,7 @@ func replaces(changes []objectChange, existing *schemaObject) bool {
 // tables' triggers. The schema is read again for each batch, because other clients may change it.
 func (m *merge) frame(names ...string) func(context.Context) (before, after []client.Statement, err error) {
 	return func(ctx context.Context) (before, after []client.Statement, err error) {
-		target, err := listSchema(ctx, cluster{m.Client}, "true")
+		target, err := listSchema(ctx, cluster{client: m.Client}, "true")
 		if err != nil {
 			return nil, nil, err
 		}
@@ -154,7 +154,7 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 			if existing.kind != "trigger" || !hasName(names, existing.owner) {
 				continue
 			}
-			before = append(before, existing.drop())
+			before = append(before, drop(&existing))
 			if !replaces(changes, &target[i]) {
 				after = append(after, client.Statement{SQL: existing.sql})
 			}
@@ -180,7 +180,7 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 // index.
 func (c objectChange) statements() (all []client.Statement) {
 	if c.from != nil {
-		all = append(all, c.from.drop())
+		all = append(all, drop(c.from))
 	}
 	all = append(all, client.Statement{SQL: c.to.sql})
 	if c.to.table == nil {

@@ -12,10 +12,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// onConflictKeep makes an INSERT skip a row that violates a primary key or a unique index. Unlike
-// OR IGNORE, it reports other violations.
-const onConflictKeep = " ON CONFLICT DO NOTHING"
-
 // mergeTable implements the model interface for one table that a merge copies. Each row carries its column
 // values. The id of a row is its primary key, formatted as text.
 type mergeTable struct {
@@ -86,7 +82,7 @@ func newMergeTable(
 	if existing == nil {
 		return t, nil
 	}
-	target, err := readShape(ctx, cluster{m.Client}, *existing)
+	target, err := readShape(ctx, cluster{client: m.Client}, *existing)
 	if err != nil {
 		return nil, err
 	}

@@ -17,27 +17,20 @@ import (
 
 // A model converts between rows and one kind of data in the store: keys, documents, vectors or SQL.
 type model interface {
-	// ids returns the columns that may hold the id, in order of preference, or nil if rows
-	// have no id.
-	ids() []string
-	// stripsID reports whether the named id column is removed from the data.
-	stripsID(name string) bool
 	// prepare is called before each batch is written.
 	prepare(ctx context.Context, c *client.Client, batch []row) error
 	// write adds the operation that stores r to the batch b. If it returns an error, the row is rejected.
 	write(b *batch, r row) error
-	// read yields all rows from the cluster. If rows have ids, the id is the first member of each row.
+}
+
+// A lister is a model whose rows can be read from the cluster.
+type lister interface {
+	// read yields all rows. If rows have ids, the id is the first member of each row.
 	read(ctx context.Context, c *client.Client) iter.Seq2[row, error]
 }
 
-// clip shortens a value for a message.
-func clip[T ~string | ~[]byte](value T) string {
-	const limit = 40
-	if len(value) > limit {
-		return strings.ToValidUTF8(string(value[:limit]), "") + "..."
-	}
-	return string(value)
-}
+// A rowChecker is a model that warns about rows once they are written.
+type rowChecker interface{ checkWritten(r *row) }
 
 // expiry converts the value of an expires_at_ms field to a TTL option. expired reports whether that time
 // has already passed.
@@ -68,18 +61,13 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 // errExpired marks a row that has expired and is skipped.
 var errExpired = errors.New("expired")
 
-// isBookkeeping reports whether the nodes maintain a key or a collection, to embed documents or to remember the pragma
-// of a libSQL client. Such data holds only together with the rest of its cluster, so it is not copied in parts.
-func isBookkeeping(name string) bool { return access.IsBookkeeping(name) }
-
 // keys is the model of the key-value store.
 type keys struct{}
 
-func (keys) ids() []string        { return []string{"key"} }
-func (keys) stripsID(string) bool { return true }
-
+// prepare implements Model.
 func (keys) prepare(context.Context, *client.Client, []row) error { return nil }
 
+// write implements Model.
 func (keys) write(b *batch, r row) error {
 	options, expired, err := expiry(r.take("expires_at_ms"))
 	if err != nil {
@@ -100,11 +88,13 @@ func (keys) write(b *batch, r row) error {
 	return nil
 }
 
+// read implements Lister.
 func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		for item, err := range c.List(ctx, "") {
-			if strings.HasPrefix(item.Key, indexPrefix) || isBookkeeping(item.Key) {
-				// The cluster maintains these keys itself, so they are not exported.
+			if strings.HasPrefix(item.Key, indexPrefix) || access.IsBookkeeping(item.Key) {
+				// The cluster maintains these keys itself. They hold only together with the rest of its data, so they are
+				// not exported.
 				continue
 			}
 			members := []member{newMember("key", quote(item.Key)), newMember("value", jsontext.Value(item.Value))}
@@ -115,30 +105,19 @@ func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	}
 }
 
+// These prefixes begin the keys that hold the indexes of documents, and the documents.
 const (
 	indexPrefix    = "docidx:"
 	documentPrefix = "doc:"
 )
 
-// documents implements the model interface for a document collection. Each row is one document. If the id
-// comes from the field _id, that field is removed from the document. If the id comes from any other field,
-// the field is kept.
+// documents implements the model interface for a document collection. Each row is one document.
 type documents struct{ name string }
 
-// These reserved JSON members of a row are not fields of the document.
-const (
-	idMember = "_id"
-	// wholeMember wraps an entire document that is not an object, or that itself uses one of these reserved
-	// names.
-	wholeMember  = "_doc"
-	expiryMember = "_expires_at_ms"
-)
-
-func (*documents) ids() []string             { return []string{idMember, "id"} }
-func (*documents) stripsID(name string) bool { return name == idMember }
-
+// prepare implements Model.
 func (*documents) prepare(context.Context, *client.Client, []row) error { return nil }
 
+// write implements Model.
 func (d *documents) write(b *batch, r row) error {
 	options, expired, err := expiry(r.take(expiryMember))
 	if err != nil {
@@ -160,6 +139,7 @@ func (d *documents) write(b *batch, r row) error {
 	return nil
 }
 
+// read implements Lister.
 func (d *documents) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	prefix := documentPrefix + d.name + ":"
 	return func(yield func(row, error) bool) {
@@ -191,4 +171,20 @@ func documentMembers(doc []byte) []member {
 		return []member{newMember(wholeMember, doc)}
 	}
 	return members
+}
+
+// statements implements the model interface for the whole SQL database. Each "row" of this model is one
+// statement of an SQL dump.
+type statements struct{}
+
+// prepare implements Model.
+func (statements) prepare(context.Context, *client.Client, []row) error { return nil }
+
+// write implements Model.
+func (statements) write(b *batch, r row) error {
+	b.statements = append(b.statements, r.stmt.statement())
+	for _, sql := range r.stmt.then {
+		b.statements = append(b.statements, client.Statement{SQL: sql})
+	}
+	return nil
 }

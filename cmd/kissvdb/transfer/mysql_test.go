@@ -1,17 +1,11 @@
 package transfer
 
-import (
-	"bufio"
-	"errors"
-	"io"
-	"strings"
-	"testing"
-)
+import "testing"
 
 func TestMySQLDialect(t *testing.T) {
 	t.Parallel()
-	my := Import{Dialect: dialectMySQL}
-	latin := Import{Dialect: dialectMySQL, Encoding: "latin1"}
+	my := Import{Options: Options{Dialect: dialectMySQL}}
+	latin := Import{Options: Options{Dialect: dialectMySQL, Encoding: "latin1"}}
 	const two = "a TEXT DEFAULT 'x', b TEXT DEFAULT 'x'"
 	runTableCases(t, []tableCase{
 		{"NULL and empty text", two, "\\N\t\n\t\n\\\\N\ta\\N\n", `[null ""]["" ""]["\\N" "aN"]`, "", my},
@@ -32,36 +26,14 @@ func TestMySQLDialect(t *testing.T) {
 		{"an encoding and bytes", "a BLOB", "\xf1\n", "", "USING utf8mb4", latin},
 		{"UTF-16", "a TEXT", "\xff\xfex\x00\n\x00", `["x"]`, "", my},
 		{"no names", "", "1\n", "sqlite_error: no such table: t", "--columns: is required", my},
-		{"a new table", "", "007\t1e30\n", `["007" 1e+30]`, "Column b has no", Import{Dialect: dialectMySQL, Columns: "a,b"}},
-		{"options", two, "1\\,2,NULL\n", `[null "1,2"]`, "", Import{Dialect: dialectMySQL, Columns: "b,a", Delimiter: ",", Null: "NULL"}},
+		{"a new table", "", "007\t1e30\n", `["007" 1e+30]`, "Column b has no", Import{Options: Options{Dialect: dialectMySQL, Columns: "a,b"}}},
+		{"options", two, "1\\,2,NULL\n", `[null "1,2"]`, "", Import{Options: Options{Dialect: dialectMySQL, Columns: "b,a", Delimiter: ",", Null: "NULL"}}},
 		{"a header", two, "a\tB\n", `["a" "B"]`, "--skip-lines 1", my},
 		{"CRLF", two, "1\t2\r\n3\t4", `["1" "2\r"]["3" "4"]`, "CRLF", my},
 		{"enclosed cells", two, "1\t\"2\"\n", `["1" "\"2\""]`, "ENCLOSED BY", my},
 
-		{"empty text without the dialect", two, "a\tb\n1\t\n", `["1" "x"]`, "--dialect mysql", Import{Null: `\N`}},
+		{"empty text without the dialect", two, "a\tb\n1\t\n", `["1" "x"]`, "--dialect mysql", Import{Options: Options{Null: `\N`}}},
 		{"an escape without the dialect", two, "a\tb\n\\n\t\\N\n", `["\\n" "\\N"]`, "--dialect mysql", Import{}},
-		{"no need for the dialect", two, "a\tb\n1\t\\N\n", `["1" null]`, "", Import{Null: `\N`}},
-	})
-}
-
-// FuzzEscapedRecords checks that any cells are read back from the forms in which MySQL and PostgreSQL write them.
-func FuzzEscapedRecords(f *testing.F) {
-	f.Add("", `\N`)
-	f.Add("a\t\\\n", "\x00\xff\r")
-	f.Add("\b\f\v", "\n\\")
-	mysql := strings.NewReplacer(`\`, `\\`, "\t", "\\\t", "\n", "\\\n", "\x00", `\0`)
-	postgres := strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`, "\b", `\b`, "\f", `\f`, "\v", `\v`)
-	f.Fuzz(func(t *testing.T, a, b string) {
-		text := mysql.Replace(a) + "\t" + mysql.Replace(b) + "\n" + postgres.Replace(a) + "\t" + postgres.Replace(b) + "\n"
-		in := &recordReader{dialect: dialect{delimiter: "\t", escapes: true}, text: bufio.NewReader(strings.NewReader(text))}
-		for range 2 {
-			r, err := in.read()
-			if err != nil || r.err != nil || len(r.cells) != 2 || unescape(r.cells[0].raw) != a || unescape(r.cells[1].raw) != b {
-				t.Fatalf("%q: %+v, %v", text, r, err)
-			}
-		}
-		if _, err := in.read(); !errors.Is(err, io.EOF) || in.line != strings.Count(text, "\n") {
-			t.Fatalf("%q ends in line %d: %v", text, in.line, err)
-		}
+		{"no need for the dialect", two, "a\tb\n1\t\\N\n", `["1" null]`, "", Import{Options: Options{Null: `\N`}}},
 	})
 }

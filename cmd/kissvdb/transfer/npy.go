@@ -143,7 +143,7 @@ type npyRows struct {
 	sidecar *jsonLines // the file with ids and metadata, or nil
 }
 
-func openNPY(src *source, path string) (*npyRows, error) {
+func openNPY(src *source) (*npyRows, error) {
 	values := src.bytes()
 	shape, err := readNPYHeader(values)
 	if err != nil {
@@ -158,7 +158,7 @@ func openNPY(src *source, path string) (*npyRows, error) {
 		values = &counter{&transposer{stored: stored, shape: shape, step: transposeBytes}, &src.read}
 	}
 	n.values = bufio.NewReaderSize(values, headBytes)
-	if sidecar, err := os.Open(path + sidecarSuffix); err == nil {
+	if sidecar, err := os.Open(src.path + sidecarSuffix); err == nil {
 		src.closers = append(src.closers, sidecar.Close)
 		n.sidecar = &jsonLines{text: bufio.NewReaderSize(sidecar, headBytes)}
 	} else if !errors.Is(err, fs.ErrNotExist) {

@@ -21,9 +21,18 @@ func concernsForeignKey(err error) bool {
 }
 
 // suggestKeepOrphans adds the name of the option to err if the option would have avoided it.
-func (im *Import) suggestKeepOrphans(err error) error {
-	if im.KeepOrphans || !concernsForeignKey(err) {
+func (w *Writer) suggestKeepOrphans(err error) error {
+	if w.KeepOrphans || !concernsForeignKey(err) {
 		return err
 	}
 	return fmt.Errorf("%w; --keep-orphans accepts rows that violate a foreign key", err)
 }
+
+// checkKeysLast is the statement that makes the cluster check foreign keys only once, at the end of the
+// request. PRAGMA defer_foreign_keys is not used for this, because it would scan the child table for each
+// row inserted into the parent table.
+const checkKeysLast = "PRAGMA foreign_keys=OFF"
+
+// noOperation is a harmless statement that replaces a skipped statement, so that the statement numbers in
+// errors still match the script.
+const noOperation = "PRAGMA defer_foreign_keys=OFF"

@@ -46,7 +46,7 @@ func TestExportDocumentsForPostgres(t *testing.T) {
 	if file != "_id,ok,x,s,_doc\n"+`a,t,"{""blob"":""AA==""}","",`+"\nb,,,,[1]\nc,f,,,\n" || report != "" {
 		t.Errorf("got\n%s%s", file, report)
 	}
-	_, report = importText(t, c, "doc/copy", "d.csv", file, Import{Dialect: dialectPostgres, Types: "ok=boolean,x=json"})
+	_, report = importText(t, c, "doc/copy", "d.csv", file, Import{Options: Options{Dialect: dialectPostgres, Types: "ok=boolean,x=json"}})
 	got, _ := exportText(t, Export{Client: c, From: "doc/copy"})
 	if got != first+`{"_id":"c","ok":false,"x":null,"s":null}`+"\n" || report != "" {
 		t.Errorf("the copy has\n%s%s", got, report)
@@ -59,7 +59,7 @@ func TestLostTypesAreReported(t *testing.T) {
 	c := start(t)
 	importText(t, c, "doc/d", "d.json", `[{"_id":"a","ok":true,"x":{}},{"_id":"b","ok":false,"x":"y"}]`, Import{})
 	file, _ := exportText(t, Export{Client: c, From: "doc/d", Dialect: dialectPostgres})
-	_, report := importText(t, c, "doc/copy", "d.csv", file, Import{Dialect: dialectPostgres})
+	_, report := importText(t, c, "doc/copy", "d.csv", file, Import{Options: Options{Dialect: dialectPostgres}})
 	for _, want := range []string{"--types ok=boolean", "Column x has arrays or objects beside other values"} {
 		if !mentions(report, want) {
 			t.Errorf("the report lacks %q:\n%s", want, report)
@@ -88,7 +88,7 @@ func TestTextSurvivesPostgresDialect(t *testing.T) {
 	}
 	for _, format := range []string{"csv", "tsv"} {
 		file, _ := exportText(t, Export{Client: c, From: "sql/t", Dialect: dialectPostgres, Format: format})
-		_, report := importText(t, c, "sql/"+format, "t."+format, file, Import{Dialect: dialectPostgres})
+		_, report := importText(t, c, "sql/"+format, "t."+format, file, Import{Options: Options{Dialect: dialectPostgres}})
 		if got := selectText(t, c, "SELECT * FROM "+format); got != selectText(t, c, "SELECT * FROM t") {
 			t.Errorf("%s: got %s\n%s", format, got, report)
 		}

@@ -36,8 +36,8 @@ func TestPreambles(t *testing.T) {
 		{"Idaho", "a,b,\nr,CA,\ns,ID,moved\nt,NY,\n", `{"a":"r","b":"CA"}`, doubt},
 		{"lists", "tags\na\nb\n\nc;d\ne;f\n", `{"tags":"a"}`, ""},
 	} {
-		got, report, err := readAll(t, "a.csv", tt.text, Import{NewIDs: true})
-		if first, _, _ := strings.Cut(got, "\n"); err != nil || first != tt.first || !mentions(report, tt.message) {
+		got, report, err := readAll(t, "a.csv", tt.text, Options{NewIDs: true})
+		if first, _, _ := strings.Cut(got, "\n"); err != nil || first != tt.first || !reports(report, tt.message) {
 			t.Errorf("%s: %v\n%s%s", tt.name, err, report, got)
 		}
 	}
@@ -60,14 +60,14 @@ func TestSkipLines(t *testing.T) {
 		{"line numbers", "k,v\r\n" + table + "1,2,3\n", 1, "line 4: has 3 cells"},
 	} {
 		for _, dialect := range []string{"", dialectPostgres} {
-			got, report, err := readAll(t, "a.csv", tt.text, Import{NewIDs: true, SkipLines: tt.lines, Dialect: dialect})
-			if err != nil || got != first+"\n" || !mentions(report, tt.message) {
+			got, report, err := readAll(t, "a.csv", tt.text, Options{NewIDs: true, SkipLines: tt.lines, Dialect: dialect})
+			if err != nil || got != first+"\n" || !reports(report, tt.message) {
 				t.Errorf("%s, dialect %q: %v\n%s%s", tt.name, dialect, err, report, got)
 			}
 		}
 	}
 	for name, want := range map[string]string{"a.csv": "nothing after line 2", "a.jsonl": "are for csv and tsv"} {
-		if _, _, err := readAll(t, name, table, Import{SkipLines: 2}); err == nil || !mentions(err.Error(), want) {
+		if _, _, err := readAll(t, name, table, Options{SkipLines: 2}); err == nil || !reports(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", name, err, want)
 		}
 	}

@@ -23,7 +23,11 @@ const (
 	clearLine   = "\r\x1b[K"
 )
 
-func newBar(out io.Writer, size int64) *bar { return &bar{out: out, size: size, start: time.Now()} }
+// newBar returns a bar on the terminal out, which may be nil. The amount of work is unknown until Reset is called.
+func newBar(out io.Writer) *bar { return &bar{out: out, start: time.Now()} }
+
+// reset starts a task with the given amount of work.
+func (b *bar) reset(size int64) { *b = bar{out: b.out, size: size, start: time.Now()} }
 
 // show displays the bytes read and the rows done. Zero rows means that the file is still
 // being scanned.

@@ -106,23 +106,23 @@ func skipArray(d *jsontext.Decoder) (ofObjects bool, err error) {
 // findRecords returns the path of the array that holds the rows of a JSON file, or "" if the rows are at
 // the top level. A top-level object that has an id is itself a single row. needsID is true if rows without
 // an id would be rejected.
-func (im *importer) findRecords(format format, needsID bool) (path string, err error) {
-	if im.Records != "" || format == formatJSONLines && !needsID {
-		return im.Records, nil
+func (s *source) findRecords(needsID bool) (path string, err error) {
+	if s.options.Records != "" || s.Format == formatJSONLines && !needsID {
+		return s.options.Records, nil
 	}
-	e := readEnvelope(im.src.text())
-	ids := slices.Concat([]string{idMember, "id", im.IDColumn}, im.model.ids())
+	e := readEnvelope(s.text())
+	ids := slices.Concat([]string{idMember, "id", s.options.IDColumn}, s.target.Kind.ids())
 	switch {
 	case e == nil || e.arrays == nil || findColumn(e.names, ids...) >= 0:
 		return "", nil
 	case len(e.arrays) == 1:
-		fmt.Fprintf(im.notes, "The rows are the elements of the array %s.\n", e.arrays[0])
+		fmt.Fprintf(s.notes, "The rows are the elements of the array %s.\n", e.arrays[0])
 		return e.arrays[0], nil
 	case needsID:
 		return "", fmt.Errorf("the file is one object without an id, and has %s: --records names the one with the rows",
 			e.listArrays())
 	}
-	fmt.Fprintf(im.notes, "warning: the file is read as a single row, but has %s: --records names one with rows\n",
+	fmt.Fprintf(s.notes, "warning: the file is read as a single row, but has %s: --records names one with rows\n",
 		e.listArrays())
 	return "", nil
 }

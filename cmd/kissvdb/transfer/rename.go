@@ -20,11 +20,11 @@ func renameTable(ctx context.Context, objects []schemaObject, name string) (rena
 	if !table.hasRows() {
 		return nil, usage.Invalid("--as", "is for a table with rows of its own, but sql/"+table.name+" stores none")
 	}
-	f, err := openSQLite("schema", "memory")
+	f, err := openMemory()
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.conn.Close()) }()
+	defer func() { err = errors.Join(err, f.close()) }()
 	for _, obj := range objects {
 		switch obj.kind {
 		case "table":

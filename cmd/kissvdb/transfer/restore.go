@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -72,7 +73,7 @@ func (p Pattern) matches(name string) bool {
 	if p.kind == "sql" {
 		p.name, name = syntax.FoldName(p.name), syntax.FoldName(name)
 	}
-	return name == p.name || p.prefix && strings.HasPrefix(name, p.name) && (p.kind == "sql" || !isBookkeeping(name))
+	return name == p.name || p.prefix && strings.HasPrefix(name, p.name) && (p.kind == "sql" || !access.IsBookkeeping(name))
 }
 
 var collectionName = regexp.MustCompile(`^[\w-][\w.-]*$`)
@@ -102,7 +103,7 @@ func (r *Restore) SetName(name string) error {
 // table or collection in the cluster is incompatible with the backup. After an *IncompleteError, all
 // other data has been copied.
 func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
-	bar := newBar(r.Bar, 0)
+	bar := newBar(r.Bar)
 	c := &copier{
 		Client:    r.Client.Linearizable(),
 		overwrite: r.Overwrite, keepOrphans: r.KeepOrphans, dryRun: r.DryRun,
@@ -112,7 +113,7 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	if err != nil {
 		return err
 	}
-	defer file.conn.Close() //nolint:errcheck // the file is opened read-only
+	defer file.close() //nolint:errcheck // the file is opened read-only
 	names, err := r.selectNames(ctx, from, file)
 	if err != nil {
 		return err

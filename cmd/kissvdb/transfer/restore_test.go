@@ -77,7 +77,7 @@ func TestRestoreDatabase(t *testing.T) {
 		INSERT INTO hen VALUES (1, NULL); INSERT INTO egg (rowid, id, hen) VALUES (8, 'e', 1); UPDATE hen SET egg = 'e';
 		CREATE TABLE odd (rowid TEXT); INSERT INTO odd (oid, rowid) VALUES (4, CAST(X'e9' AS TEXT))`)
 	state := func() string {
-		return contents(t, cluster{c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
+		return contents(t, cluster{client: c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
 	}
 	want := state()
 	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
@@ -91,7 +92,7 @@ func keySet(ctx context.Context, c *copier, from *offline.Data, p Pattern) (*ite
 func selectKeys(from *offline.Data, p Pattern) items {
 	return func(yield func(offline.Item, error) bool) {
 		for item, err := range from.Items(p.name) {
-			if p.prefix && isBookkeeping(item.ID) {
+			if p.prefix && access.IsBookkeeping(item.ID) {
 				continue
 			}
 			if err == nil && !p.matches(item.ID) || !yield(item, err) {

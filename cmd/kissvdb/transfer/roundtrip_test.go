@@ -98,16 +98,19 @@ func TestTablesRoundTrip(t *testing.T) {
 		}
 		format, plain := pick(r, []format{formatCSV, formatTSV}), r.IntN(4) == 0
 		var file bytes.Buffer
-		w := &tableWriter{delimiter: ",", idName: idMember, plain: plain}
-		if err := encode(&file, format, all, w); err != nil {
+		w, err := NewEncoder("-", Options{Format: string(format), Plain: plain}, Target{Kind: KindDocuments})
+		if err == nil {
+			err = w.Encode(&file, all)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
-		got, report, err := readAll(t, "a."+string(format), file.String(), Import{Plain: plain})
+		got, report, err := readDocuments(t, "a."+string(format), file.String(), Options{Plain: plain})
 		back := func(yield func(row, error) bool) {
 			for line := range strings.Lines(got) {
 				members, err := parseObject([]byte(line))
-				if id, _ := idText(members[0].value); members[0].value.Kind() == '0' {
-					members[0].value = quote(id)
+				if id := members[0].value; id.Kind() == '0' {
+					members[0].value = quote(string(id))
 				}
 				yield(row{members: members}, err)
 			}
@@ -116,7 +119,9 @@ func TestTablesRoundTrip(t *testing.T) {
 			t.Fatalf("%v\n%s\n%s\ngot\n%swant\n%s", err, report, &file, got, strings.Join(want, "\n"))
 		}
 		sheet := csv.NewReader(&file)
-		sheet.Comma = rune(w.delimiter[0])
+		if format == formatTSV {
+			sheet.Comma = '\t'
+		}
 		records, err := sheet.ReadAll()
 		if err != nil {
 			t.Fatal(err)
@@ -152,11 +157,11 @@ func TestModelsRoundTrip(t *testing.T) {
 	t.Parallel()
 	from, to, r := start(t), start(t), newRand()
 	check := func(what string, formats []format, erase func() error) {
-		m, _ := chooseModel(what, "", io.Discard)
-		want := sorted(t, m.read(t.Context(), from))
+		m, _, _ := chooseModel(what, "", "", io.Discard)
+		want := sorted(t, m.(lister).read(t.Context(), from))
 		for _, format := range formats {
 			file := copyThrough(t, from, what, to, what, format)
-			if got := sorted(t, m.read(t.Context(), to)); !slices.Equal(got, want) {
+			if got := sorted(t, m.(lister).read(t.Context(), to)); !slices.Equal(got, want) {
 				t.Fatalf("%s as %s:\n%s\nwant\n%s\n%s", what, format, strings.Join(got, "\n"), strings.Join(want, "\n"), file)
 			}
 			if err := erase(); err != nil {
@@ -170,7 +175,7 @@ func TestModelsRoundTrip(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if !strings.HasPrefix(item.Key, indexPrefix) {
+			if !strings.HasPrefix(item.Key, "docidx:") {
 				tx.Delete(item.Key)
 			}
 		}

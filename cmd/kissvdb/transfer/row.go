@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A row is one record of a file or of the store: a JSON object.
@@ -37,6 +39,7 @@ type member struct {
 	value  jsontext.Value
 }
 
+// newMember returns a member with the given name and value.
 func newMember(name string, value jsontext.Value) member { return member{name, quote(name), value} }
 
 // A rowReader yields rows. At the end, next returns io.EOF.
@@ -45,6 +48,7 @@ type rowReader interface{ next() (row, error) }
 // rowFunc adapts a function to the rowReader interface.
 type rowFunc func() (row, error)
 
+// next implements Reader.
 func (f rowFunc) next() (row, error) { return f() }
 
 // size estimates the bytes that the row adds to a request.
@@ -152,6 +156,7 @@ func unquote(value jsontext.Value) string {
 	return string(text)
 }
 
+// errNotObject is the error for a JSON value that should be an object.
 var errNotObject = errors.New("is not a JSON object")
 
 // parseObject returns the members of a JSON object.
@@ -194,4 +199,35 @@ func readObject(d *jsontext.Decoder) ([]member, error) {
 	}
 	_, err := d.ReadToken()
 	return members, err
+}
+
+// clip shortens a value for a message.
+func clip[T ~string | ~[]byte](value T) string {
+	const limit = 40
+	if len(value) > limit {
+		return strings.ToValidUTF8(string(value[:limit]), "") + "..."
+	}
+	return string(value)
+}
+
+// needsOwnBatch reports whether the row must be a transaction of its own.
+func (r *row) needsOwnBatch() bool { return r.stmt != nil && r.stmt.then != nil }
+
+// required reports whether the import must stop if the row fails, as for a CREATE TABLE.
+func (r *row) required() bool {
+	if r.stmt == nil || r.stmt.values != nil {
+		return false
+	}
+	word := syntax.FirstWord(r.stmt.sql)
+	return word != "INSERT" && word != "REPLACE" || r.stmt.beforeDeletion
+}
+
+// beginsBatch reports whether the row must be the first of its transaction. A DROP TABLE is, so that the statements
+// which put another table in its place are committed with it.
+func (r *row) beginsBatch() bool {
+	if r.stmt == nil {
+		return false
+	}
+	_, drops := syntax.DroppedTable(r.stmt.sql)
+	return drops || r.needsOwnBatch()
 }

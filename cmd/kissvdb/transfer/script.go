@@ -138,18 +138,3 @@ func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 func betweenStatements(part []byte) bool {
 	return syntax.Complete(string(part)) && !syntax.Complete(string(part)+"x")
 }
-
-// required reports whether the import must stop if the row fails, as for a CREATE TABLE.
-func (r *row) required() bool {
-	if r.stmt == nil || r.stmt.values != nil {
-		return false
-	}
-	word := syntax.FirstWord(r.stmt.sql)
-	return word != "INSERT" && word != "REPLACE" || r.stmt.beforeDeletion
-}
-
-// beginsBatch reports whether the row must be the first of its transaction. A DROP TABLE is, so that the statements
-// which put another table in its place are committed with it.
-func (r *row) beginsBatch() bool {
-	return r.needsOwnBatch() || r.stmt != nil && syntax.FirstWord(r.stmt.sql) == "DROP" && effectsOf(r.stmt.sql).drops
-}

@@ -21,34 +21,24 @@ import (
 
 // A source is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
 type source struct {
+	Format format
+	size   int64       // the size of the content in bytes
+	read   int64       // bytes consumed by the latest reader
+	origin fs.FileInfo // describes the original file; nil for standard input or a pipe
+	unit   string      // what the positions of the rows count: "line" or "row"
+
+	path    string
+	options Options
+	target  Target
+	notes   io.Writer
+
 	file      *os.File // the input file, or a temporary copy of its contents
-	size      int64
-	origin    fs.FileInfo // describes the original file; nil for standard input or a pipe
 	unpacked  bool
-	closers   []func() error    // run in reverse order by close
+	closers   []func() error    // run in reverse order by Close
 	charset   encoding.Encoding // the text encoding, or nil for UTF-8
-	read      int64             // bytes consumed by the latest reader
-	skipLines int               // the number of leading lines that text leaves out
+	skipLines int               // the number of leading lines that Text leaves out
 	exact     bool              // whether to avoid the guesses that could change or drop a cell
 	binary    bool              // whether cells may hold any bytes, so that their reader has to check the encoding
-}
-
-// openSource opens a file. Standard input, a pipe or the content of a compressed file is
-// first copied to a temporary file.
-func openSource(path string, stdin io.Reader) (*source, error) {
-	s := &source{}
-	err := s.open(path, stdin)
-	if err == nil {
-		err = s.unpack()
-	}
-	if err == nil {
-		err = s.checkReadable()
-	}
-	if err != nil {
-		s.close()
-		return nil, err
-	}
-	return s, nil
 }
 
 func (s *source) open(path string, stdin io.Reader) error {
@@ -74,6 +64,10 @@ func (s *source) open(path string, stdin io.Reader) error {
 	return nil
 }
 
+// name returns the name of a regular file that has the content.
+func (s *source) name() string { return s.file.Name() }
+
+// close closes the file, and removes its temporary copies.
 func (s *source) close() {
 	for _, closer := range slices.Backward(s.closers) {
 		// Errors are ignored because the files were only read or are temporary.
@@ -140,8 +134,10 @@ func discardLines(text *bufio.Reader, n int) {
 }
 
 const (
+	// byteOrderMark may precede a text, and is not part of it.
 	byteOrderMark = "\uFEFF"
-	headBytes     = 64 << 10 // size of the sample from which a file's format is detected
+	// headBytes is the size of the sample from which a file's format is detected.
+	headBytes = 64 << 10
 )
 
 // crToLF replaces carriage returns with line feeds.
@@ -158,6 +154,7 @@ func (m *crToLF) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// errNotUTF8 is the error for text whose encoding is not known.
 var errNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encoding")
 
 // setEncoding sets the named encoding, or detects it if name is empty. Unless s.exact is set, text that is not

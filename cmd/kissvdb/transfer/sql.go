@@ -2,21 +2,20 @@ package transfer
 
 import (
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"iter"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // SQL values are held as JSON, as in the API: a REAL has a fraction or an exponent, and a BLOB is an
@@ -26,52 +25,6 @@ const (
 	infinite     = "9e999"
 	rawTextStart = `{"text":`
 )
-
-// A database is a SQLite database that can be queried: either a cluster's database or a local file.
-type database interface {
-	query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error]
-}
-
-// queryTexts runs a query and returns the first column of each row, which must be text.
-func queryTexts(ctx context.Context, db database, sql string) (values []string, err error) {
-	for r, err := range db.query(ctx, sql) {
-		if err != nil {
-			return nil, err
-		}
-		values = append(values, unquote(r[0]))
-	}
-	return values, nil
-}
-
-// withMaxTimeout returns a client with the longest possible statement timeout, so that statements on large
-// tables can finish.
-func withMaxTimeout(c *client.Client) *client.Client {
-	return c.WithStatementTimeout(client.MaxStatementTimeout)
-}
-
-// wasAborted reports whether err means that an operator aborted the statement. The import must not retry an
-// aborted statement, whereas it retries a statement that exceeds a limit by sending smaller requests. Both
-// errors have the same code, so wasAborted checks the message.
-func wasAborted(err error) bool {
-	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
-}
-
-// cluster implements the database interface by querying a running cluster.
-type cluster struct{ client *client.Client }
-
-func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
-	return func(yield func([]jsontext.Value, error) bool) {
-		for r, err := range withMaxTimeout(c.client).QueryRows(ctx, sql) {
-			values := make([]jsontext.Value, len(r.Values))
-			for i, value := range r.Values {
-				values[i] = jsontext.Value(value)
-			}
-			if !yield(values, err) {
-				return
-			}
-		}
-	}
-}
 
 // A dumpStatement is one statement of a dump.
 type dumpStatement struct {
@@ -92,6 +45,7 @@ func (c *dumpStatement) text() string {
 	return c.sql + " VALUES(" + strings.Join(literals(c.values), ",") + ")" + c.suffix
 }
 
+// literals returns each value as an SQL literal.
 func literals(values []jsontext.Value) []string {
 	texts := make([]string, len(values))
 	for i, value := range values {
@@ -128,6 +82,7 @@ func parameters(values []jsontext.Value) (marks []string, params []any) {
 	return marks, params
 }
 
+// isInfinite reports whether a number is too large for a REAL.
 func isInfinite(number jsontext.Value) bool {
 	x, _ := strconv.ParseFloat(string(number), 64) // returns infinity if the number is out of range
 	return math.IsInf(x, 0)
@@ -177,6 +132,7 @@ func rawText(value jsontext.Value) ([]byte, bool) {
 	return unquoteBlob(blob[:len(blob)-1]), true
 }
 
+// unquoteBlob is the inverse of quoteBlob.
 func unquoteBlob(value jsontext.Value) []byte {
 	var blob client.Blob
 	_ = blob.UnmarshalJSON(value) // a blob that was read from a database is always well-formed
@@ -186,4 +142,27 @@ func unquoteBlob(value jsontext.Value) []byte {
 // quoteBlob returns a blob in the JSON form of the API.
 func quoteBlob(blob []byte) jsontext.Value {
 	return fmt.Appendf(nil, `{"blob":"%s"}`, base64.StdEncoding.EncodeToString(blob))
+}
+
+// isBlob reports whether value is a blob in the JSON form of the API.
+func isBlob(value jsontext.Value) bool {
+	members, err := parseObject(value)
+	return err == nil && len(members) == 1 && members[0].name == "blob" && members[0].value.Kind() == '"'
+}
+
+// maxColumns is SQLite's limit for the columns of a table.
+const maxColumns = 2000
+
+// hasName reports whether names contains name, ignoring ASCII case as SQLite does.
+func hasName(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(other string) bool { return syntax.FoldName(other) == syntax.FoldName(name) })
+}
+
+// quoteNames returns the names as quoted identifiers.
+func quoteNames(names []string) []string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = sqlite3.QuoteIdentifier(name)
+	}
+	return quoted
 }

@@ -77,7 +77,7 @@ func TestDatabase(t *testing.T) {
 	if _, err := from.Script(t.Context(), "PRAGMA foreign_keys=OFF;"+library, nil); err != nil {
 		t.Fatal(err)
 	}
-	want := contents(t, cluster{from})
+	want := contents(t, cluster{client: from})
 	for _, format := range []format{formatSQL, formatSQLite} {
 		t.Run(string(format), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "library."+string(format))
@@ -89,7 +89,7 @@ func TestDatabase(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer f.conn.Close()
+				defer f.close()
 				if got := contents(t, f); got != want {
 					t.Errorf("the file has\n%s\nwant\n%s", got, want)
 				}
@@ -99,7 +99,7 @@ func TestDatabase(t *testing.T) {
 				text, _ := os.ReadFile(file)
 				t.Fatalf("%v\n%s", err, text)
 			}
-			if got := contents(t, cluster{to}); got != want {
+			if got := contents(t, cluster{client: to}); got != want {
 				t.Errorf("the cluster has\n%s\nwant\n%s", got, want)
 			}
 			if _, err := (&Import{Client: to, Into: "sql", File: file, Report: t.Output()}).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "already exists") {
@@ -121,7 +121,7 @@ func TestLargeDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.conn.Close()
+	defer f.close()
 	const more = "CREATE TABLE filler (id INTEGER PRIMARY KEY, text TEXT, bytes BLOB);" +
 		"WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 40)" +
 		"INSERT INTO filler SELECT i, printf('%d;%.*c', i, 200000, 'x'), randomblob(100000) FROM n;"
@@ -135,7 +135,7 @@ func TestLargeDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(encodeSQL(out, f.dump(t.Context(), false)), out.Close()); err != nil {
+	if err := errors.Join(encodeSQL(out, dumpFile(t.Context(), f, false)), out.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{file, text} {
@@ -145,10 +145,10 @@ func TestLargeDatabase(t *testing.T) {
 			if err != nil || done.Rejected > 0 {
 				t.Fatal(done, err)
 			}
-			if got := contents(t, cluster{c}); got != want {
+			if got := contents(t, cluster{client: c}); got != want {
 				t.Errorf("the cluster has\n%s\nwant\n%s", got, want)
 			}
-			for r, err := range (cluster{c}).query(t.Context(), count) {
+			for r, err := range (cluster{client: c}).query(t.Context(), count) {
 				if err != nil || string(r[0]) != "40" || string(r[2]) != "4000000" {
 					t.Errorf("%s, %v", r, err)
 				}
@@ -176,7 +176,7 @@ func TestNewTable(t *testing.T) {
 		if done, err := (&Import{Client: c, Into: "sql/" + table, File: file, Report: t.Output()}).Run(t.Context()); err != nil || done.Written != 601 {
 			t.Fatal(done, err)
 		}
-		for r, err := range (cluster{c}).query(t.Context(), `SELECT count(*), sum(late), max(name), max(typeof(id)) FROM "`+table+`"`) {
+		for r, err := range (cluster{client: c}).query(t.Context(), `SELECT count(*), sum(late), max(name), max(typeof(id)) FROM "`+table+`"`) {
 			if got := fmt.Sprintf("%s", r); err != nil || got != `["601" "1.5" "\"y\"" "\"integer\""]` && got != `[601 1.5 "y" "integer"]` {
 				t.Errorf("%s: %s, %v", name, got, err)
 			}

@@ -1,11 +1,9 @@
 package transfer
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"math"
 	"net/url"
@@ -17,9 +15,6 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/fts5"
 	"github.com/ncruces/go-sqlite3/ext/rtree"
 )
-
-// sqliteMagic is the signature of a SQLite file.
-const sqliteMagic = "SQLite format 3\x00"
 
 // A sqliteFile is an open SQLite database file.
 type sqliteFile struct{ conn *sqlite3.Conn }
@@ -41,6 +36,13 @@ func openSQLite(path, mode string) (*sqliteFile, error) {
 	return &sqliteFile{conn}, nil
 }
 
+// openMemory opens an empty database that has no file.
+func openMemory() (*sqliteFile, error) { return openSQLite("schema", "memory") }
+
+// close closes the database.
+func (f *sqliteFile) close() error { return f.conn.Close() }
+
+// query implements DB.
 func (f *sqliteFile) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
 	return func(yield func([]jsontext.Value, error) bool) {
 		stmt, _, err := f.conn.Prepare(sql)
@@ -115,7 +117,7 @@ func (f *sqliteFile) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[
 			}
 			query := "SELECT " + strings.Join(quoteNames(t.columns), ",") + " FROM " + source
 			for values, err := range f.query(ctx, query) {
-				if !yield(tableRow{t, values}, err) {
+				if !yield(tableRow{table: t, values: values}, err) {
 					return
 				}
 			}
@@ -150,43 +152,4 @@ func quoteReal(x float64) jsontext.Value {
 		text += ".0"
 	}
 	return jsontext.Value(text)
-}
-
-// encodeSQL writes a dump as text.
-func encodeSQL(to io.Writer, stmts iter.Seq2[dumpStatement, error]) error {
-	out := bufio.NewWriterSize(to, headBytes)
-	// A write error is reported by a later write or by Flush.
-	_, _ = out.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
-	for c, err := range stmts {
-		if err != nil {
-			return err
-		}
-		if _, err := out.WriteString(c.text() + ";\n"); err != nil {
-			return err
-		}
-	}
-	_, _ = out.WriteString("COMMIT;\n") // a write error is reported by Flush
-	return out.Flush()
-}
-
-// encodeSQLite runs a dump in an empty SQLite file.
-func encodeSQLite(path string, stmts iter.Seq2[dumpStatement, error]) (err error) {
-	f, err := openSQLite(path, "rw")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.conn.Close()) }()
-	const begin = "PRAGMA foreign_keys=OFF; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; BEGIN"
-	if err := f.conn.Exec(begin); err != nil {
-		return err
-	}
-	for c, err := range stmts {
-		if err == nil {
-			err = f.conn.Exec(c.text())
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return f.conn.Exec("COMMIT")
 }

@@ -74,8 +74,8 @@ type survey struct {
 const statementOverhead = 8
 
 // survey reads the cluster's schema and the whole script.
-func (im *importer) survey(ctx context.Context) (*survey, error) {
-	objects, err := listSchema(ctx, cluster{im.Client}, "true")
+func (l *Loader) survey(ctx context.Context) (*survey, error) {
+	objects, err := listSchema(ctx, cluster{client: l.Client}, "true")
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func (im *importer) survey(ctx context.Context) (*survey, error) {
 		s.onDelete = s.onDelete || e.onDelete
 		s.cascades.define(obj.sql, syntax.ParseChange(obj.sql), e)
 	}
-	for in := s.open(im.src); ctx.Err() == nil; {
+	for in := s.open(l.src); ctx.Err() == nil; {
 		r, err := in.next()
 		if errors.Is(err, io.EOF) {
 			s.unfinished = s.unfinished || in.inTransaction
@@ -93,7 +93,7 @@ func (im *importer) survey(ctx context.Context) (*survey, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		s.add(r, in.keysOff && !im.KeepOrphans)
+		s.add(r, in.keysOff && !l.KeepOrphans)
 	}
 	return nil, ctx.Err()
 }
@@ -124,10 +124,6 @@ func (s *survey) add(r row, keysOff bool) {
 		s.lastRefilled = s.lastDeletion
 	}
 }
-
-// noOperation is a harmless statement that replaces a skipped statement, so that the statement numbers in
-// errors still match the script.
-const noOperation = "PRAGMA defer_foreign_keys=OFF"
 
 // A session is a rowReader that follows the state of a connection through a script. It replaces the statements that
 // would have no effect in SQLite by noOperation. The exception is a pragma that turns foreign keys off inside a

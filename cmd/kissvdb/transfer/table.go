@@ -27,12 +27,12 @@ type tableOptions struct {
 	decimal     string
 	quotes      string
 	types       columnTypes
-	columnNames []string  // the column names for a file without a header
-	skipLines   int       // the number of lines that the source leaves out
-	null        string    // the text of cells that stand for null
-	plain       bool      // whether to keep apostrophes that precede formulas
-	ids         []string  // columns that may hold the id, in order of preference
-	sql         *sqlTable // the destination table, or nil if the destination is not SQL
+	columnNames []string       // the column names for a file without a header
+	skipLines   int            // the number of lines that the source leaves out
+	null        string         // the text of cells that stand for null
+	plain       bool           // whether to keep apostrophes that precede formulas
+	ids         []string       // columns that may hold the id, in order of preference
+	sql         *declaredTable // the destination table, or nil if the destination is not SQL
 	notes       io.Writer
 	progress    func() // called periodically while the file is scanned
 }
@@ -212,8 +212,9 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 // eachRecord calls visit for each remaining record that has no syntax error. An unclosed quote ends the scan
 // without an error, because the import reports it when it reaches that line.
 func (t *table) eachRecord(visit func(record)) error {
+	const progressInterval = 256
 	for n := 1; ; n++ {
-		if n%batchRows == 0 {
+		if n%progressInterval == 0 {
 			t.progress()
 		}
 		r, err := t.in.read()

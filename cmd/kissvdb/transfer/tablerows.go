@@ -65,7 +65,7 @@ func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tabl
 				}
 				values, firstHalf = slices.Concat(firstHalf, values)[:len(t.columns)], nil
 			}
-			if !yield(tableRow{t, values}, nil) {
+			if !yield(tableRow{table: t, values: values}, nil) {
 				return
 			}
 		}

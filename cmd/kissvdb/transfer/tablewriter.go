@@ -16,11 +16,11 @@ import (
 // is, unless it would be read back as another type; in that case its whole column is written as JSON.
 type tableWriter struct {
 	delimiter string
-	postgres  bool      // whether a postgresWriter writes the lines instead
-	idName    string    // the name of the first column if it holds ids, where 7 and "7" are equivalent
-	plain     bool      // whether to leave formula-like cells unescaped
-	sql       *sqlTable // the source table, or nil if the source is not SQL
-	marked    int       // the number of formula-like cells escaped with an apostrophe
+	postgres  bool           // whether a postgresWriter writes the lines instead
+	idName    string         // the name of the first column if it holds ids, where 7 and "7" are equivalent
+	plain     bool           // whether to leave formula-like cells unescaped
+	sql       *declaredTable // the source table, or nil if the source is not SQL
+	marked    int            // the number of formula-like cells escaped with an apostrophe
 
 	out     *bufio.Writer
 	names   []string
@@ -187,8 +187,9 @@ func (t *tableWriter) writeLine(cells []string) {
 	_ = t.out.WriteByte('\n')
 }
 
-// report tells the user about the cells that other programs do not read as the stored values.
-func (t *tableWriter) report(notes io.Writer) {
+// Report tells the user about the cells that other programs do not read as the stored values.
+func (e *Encoder) Report(notes io.Writer) {
+	t := &e.table
 	if t.marked > 0 {
 		fmt.Fprintf(notes, "Marked %s with a ' so that spreadsheets do not run them as formulas. "+
 			"Import removes the marks, and --plain leaves them out.\n", results.Count(t.marked, "cell"))

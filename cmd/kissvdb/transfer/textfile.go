@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"unicode"
@@ -28,12 +27,6 @@ var (
 type textFile struct {
 	id   string // the path relative to the folder, with slashes
 	path string
-}
-
-// isTextFileID reports whether listTextFiles can return a file with this id.
-func isTextFileID(id string) bool {
-	extension := strings.ToLower(path.Ext(id))
-	return (extension == ".md" || extension == ".txt") && !strings.Contains("/"+id, "/.")
 }
 
 // listTextFiles returns the regular .md and .txt files below folder, and the relative paths of the other regular

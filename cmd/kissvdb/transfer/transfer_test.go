@@ -65,7 +65,7 @@ func TestResume(t *testing.T) {
 	if _, err := (&Import{Client: c, Into: "doc/others", File: file, Report: io.Discard, Resume: true}).Run(t.Context()); err == nil {
 		t.Error("an import to another place was resumed")
 	}
-	_, err = (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Resume: true, SkipLines: 1}).Run(t.Context())
+	_, err = (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Resume: true, Options: Options{SkipLines: 1}}).Run(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "needs the same --dialect and --skip-lines") {
 		t.Errorf("resuming from another line: %v", err)
 	}
@@ -120,7 +120,7 @@ func TestKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			text := file.String()
-			if _, err := (&Import{Client: to, Into: "state", File: "-", Stdin: &file, Format: string(format), Report: t.Output()}).Run(t.Context()); err != nil {
+			if _, err := (&Import{Client: to, Into: "state", File: "-", Stdin: &file, Report: t.Output(), Options: Options{Format: string(format)}}).Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			count := [2]int{}

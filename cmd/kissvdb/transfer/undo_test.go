@@ -96,7 +96,7 @@ func TestRestoreAs(t *testing.T) {
 	mustRun(t, c, library+`CREATE TABLE parts (id INTEGER PRIMARY KEY CHECK (parts.id > 0), book REFERENCES books ON DELETE CASCADE);
 		CREATE UNIQUE INDEX "on" ON parts (book) WHERE parts.id > 1; INSERT INTO parts VALUES (1, 5)`)
 	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
-		before := contents(t, cluster{c})
+		before := contents(t, cluster{client: c})
 		var changes string
 		for _, r := range []Restore{{As: "old books", DryRun: true}, {As: "old books"}} {
 			expectText(t, restore(t.Context(), listChanges(r, &changes), "sql/BOOKS"), "sql/old books 5+0")
@@ -108,7 +108,7 @@ func TestRestoreAs(t *testing.T) {
 		expectText(t, restore(t.Context(), Restore{As: "w"}, "sql/words"), "sql/w 1+0")
 		expectText(t, selectText(t, c, "SELECT rowid FROM w WHERE w MATCH 'three'"), "[70]")
 		mustRun(t, c, `INSERT INTO "old books" (before) VALUES (77); DROP TABLE "old books"; DROP TABLE w`)
-		expectText(t, contents(t, cluster{c}), before)
+		expectText(t, contents(t, cluster{client: c}), before)
 
 		expectText(t, restore(t.Context(), Restore{As: "p"}, "sql/parts"), "sql/p 1+0")
 		mustRun(t, c, "DELETE FROM books WHERE id = 5")
@@ -118,18 +118,4 @@ func TestRestoreAs(t *testing.T) {
 		expectText(t, restore(t.Context(), Restore{As: "sqlite_x"}, "sql/log"), "--as: ...")
 		expectText(t, restore(t.Context(), Restore{As: "pairs"}, "sql/log"), "already_exists: sql/pairs has another primary key...")
 	})
-}
-
-func TestWithoutForeignKeys(t *testing.T) {
-	for columns, want := range map[string]string{
-		`a REFERENCES p`: `a `,
-		`a INT CONSTRAINT c references "p q" (x) ON DELETE SET NULL ON UPDATE CASCADE NOT NULL, b`:     `a INT NOT NULL, b`,
-		`a REFERENCES p MATCH simple ON DELETE NO ACTION NOT DEFERRABLE INITIALLY IMMEDIATE DEFAULT 1`: `a DEFAULT 1`,
-		`a, CONSTRAINT [c] FOREIGN KEY (a) REFERENCES p DEFERRABLE INITIALLY DEFERRED, UNIQUE (a)`:     `a , UNIQUE (a)`,
-		`a, FOREIGN KEY (a) REFERENCES p (")") FOREIGN KEY (a) REFERENCES 'q' CHECK (a)`:               `a, CHECK (a)`,
-		"a, -- references\n FOREIGN /* , */ KEY (a) REFERENCES p -- )\n":                               `a `,
-		`"references" DEFAULT 'it''s foreign', ñreferences`:                                            `"references" DEFAULT 'it''s foreign', ñreferences`,
-	} {
-		expectText(t, withoutForeignKeys("CREATE TABLE t ("+columns+")"), "CREATE TABLE t ("+want+")")
-	}
 }

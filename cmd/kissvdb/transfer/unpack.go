@@ -113,15 +113,16 @@ func (s *source) head() []byte {
 	return head[:n]
 }
 
-// format determines the file's format. It tries the file's signature, then the format that the user named
+// detectFormat determines the file's format. It tries the file's signature, then the format that the user named
 // with --format, and then the file name extension. For a compressed file without a known extension, it
 // guesses from the content.
-func (s *source) format(named, path string, m model) (format, error) {
+func (s *source) detectFormat(named string) (format, error) {
+	path, kind := s.path, s.target.Kind
 	if s.hasMagic(0, sqliteMagic) {
-		return formatSQLite, checkFormat(formatSQLite, m)
+		return formatSQLite, checkFormat(formatSQLite, kind)
 	}
 	if s.hasMagic(0, npyMagic) {
-		return formatNPY, checkFormat(formatNPY, m)
+		return formatNPY, checkFormat(formatNPY, kind)
 	}
 	for _, extension := range compressedExtensions {
 		if strings.HasSuffix(strings.ToLower(path), extension) {
@@ -132,21 +133,27 @@ func (s *source) format(named, path string, m model) (format, error) {
 	if strings.EqualFold(filepath.Ext(path), ".geojson") {
 		named = cmp.Or(named, string(formatJSON))
 	}
-	f, err := findFormat(named, path, m)
+	f, err := findFormat(named, path, kind)
 	if err != nil && named == "" && s.unpacked {
-		f, err = findFormat("", "-", m)
+		f, err = findFormat("", "-", kind)
 		start := bytes.TrimLeft(s.head(), byteOrderMark+" \t\r\n")
 		if f != formatSQL && bytes.IndexAny(start, "{[") != 0 {
 			f = formatCSV
 		}
 	}
-	_, isDocuments := m.(*documents)
-	isText := isDocuments && named == "" && isTextFileID(filepath.Base(path))
+	isText := kind == KindDocuments && named == "" && isTextFileID(filepath.Base(path))
 	if option, ok := errors.AsType[*usage.Error](err); ok && isText {
 		option.Reason += "; to store a text as one document, import its folder"
 	}
 	if err != nil {
 		return "", err
 	}
-	return f, checkFormat(f, m)
+	return f, checkFormat(f, kind)
 }
+
+// sqliteMagic is the signature of a SQLite file.
+const sqliteMagic = "SQLite format 3\x00"
+
+// exportTables tells the user how to bring the tables of another database system.
+const exportTables = "export each table as CSV with a header, and import that into sql/TABLE, " +
+	"with --dialect postgres if it comes from PostgreSQL; for MySQL, use SELECT ... INTO OUTFILE and --dialect mysql"

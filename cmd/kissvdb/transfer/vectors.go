@@ -9,7 +9,6 @@ import (
 	"io"
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -35,19 +34,11 @@ type vectors struct {
 	exists   bool
 }
 
-// These are the field names that exports of vector databases commonly use for the vector and its metadata.
-var (
-	vectorNames = []string{"vector", "embedding", "values"}
-	metaNames   = []string{"meta", "metadata", "payload"}
-)
-
 // metricMember records a metric other than cosine in the first exported row, so that an
 // import creates the same kind of collection.
 const metricMember = "_metric"
 
-func (*vectors) ids() []string        { return []string{"id", idMember} }
-func (*vectors) stripsID(string) bool { return true }
-
+// prepare implements Model.
 func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) error {
 	if err := v.chooseColumn(batch); err != nil {
 		return err
@@ -111,12 +102,7 @@ func (v *vectors) chooseColumn(batch []row) error {
 	return nil
 }
 
-// looksLikeVector reports whether a value is several numbers in brackets.
-func looksLikeVector(value jsontext.Value) bool {
-	vector, err := parseVector(value)
-	return err == nil && len(vector) > 1 && bytes.ContainsAny(value[:2], "[{")
-}
-
+// write implements Model.
 func (v *vectors) write(b *batch, r row) error {
 	point, err := v.point(r)
 	switch {
@@ -201,24 +187,7 @@ var (
 	errNamedVectors = errors.New("has an object as its vector: --vector-column names a member of it, as in vector.text")
 )
 
-// parseVector parses an array of numbers, or a string that holds one, such as "[0.1 0.2]" or "{0.1,0.2}".
-func parseVector(value jsontext.Value) ([]float32, error) {
-	list := string(value)
-	if value.Kind() == '"' {
-		list = strings.Trim(unquote(value), "{}")
-	}
-	inner := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(list), "["), "]")
-	var vector []float32
-	for number := range strings.FieldsFuncSeq(inner, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) }) {
-		x, err := strconv.ParseFloat(number, 32)
-		if err != nil {
-			return nil, fmt.Errorf("the vector has %s, which is not a 32-bit number", clip(jsontext.Value(number)))
-		}
-		vector = append(vector, float32(x))
-	}
-	return vector, nil
-}
-
+// read implements Lister.
 func (v *vectors) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		collection, err := c.Vectors(v.name).Describe(ctx)
@@ -242,16 +211,4 @@ func (v *vectors) read(ctx context.Context, c *client.Client) iter.Seq2[row, err
 			}
 		}
 	}
-}
-
-// vectorMember encodes vector as the JSON member "vector".
-func vectorMember(vector []float32) member {
-	text := []byte{'['}
-	for i, x := range vector {
-		if i > 0 {
-			text = append(text, ',')
-		}
-		text = strconv.AppendFloat(text, float64(x), 'g', -1, 32)
-	}
-	return newMember("vector", append(text, ']'))
 }

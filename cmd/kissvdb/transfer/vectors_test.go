@@ -3,6 +3,7 @@ package transfer
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -10,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -81,7 +81,7 @@ func TestArrays(t *testing.T) {
 	c := start(t)
 	array := func(header, values string) string {
 		header = "{" + header + ", }\n"
-		return npyMagic + "\x01\x00" + string(rune(len(header))) + "\x00" + header + values
+		return "\x93NUMPY\x01\x00" + string(rune(len(header))) + "\x00" + header + values
 	}
 	for _, tt := range []struct{ name, text, want string }{
 		{"float16", array(`'descr': '<f2', 'fortran_order': False, 'shape': (2, 2)`, "\x00\x3c\x00\xc0\x01\x00\xff\x7b"), `[1,-2][5.9604645e-08,65504]`},
@@ -110,7 +110,7 @@ func TestArrays(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					got += string(vectorMember(p.Vector).value)
+					got += strings.ReplaceAll(fmt.Sprint(p.Vector), " ", ",")
 				}
 			}
 			if got != tt.want && (err == nil || !strings.Contains(got, tt.want)) {
@@ -118,73 +118,4 @@ func TestArrays(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestVectorsOfOtherPrograms checks that an import recognizes the JSON field names that other programs use
-// for vectors and metadata, and that any further fields become metadata.
-func TestVectorsOfOtherPrograms(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		`{"id":7,"embedding":[1,2.5],"title":"a"}`:         `7 [1,2.5] {"title":"a"}`,
-		`{"id":"a","values":[1],"metadata":{"b":1}}`:       `a [1] {"b":1}`,
-		`{"_id":"a","vector":"[1.  2.5\n -3e-2]"}`:         `a [1,2.5,-0.03] null`,
-		`{"id":"a","vector":[1,null]}`:                     `the vector has null, which is not a 32-bit number`,
-		`{"id":"a","vector":[[1],[2]]}`:                    `the vector has [1], which is not a 32-bit number`,
-		`{"id":"a","vector":[1e39]}`:                       `the vector has 1e39, which is not a 32-bit number`,
-		`{"id":"a","title":"b"}`:                           errNoVector.Error(),
-		`{"id":"a","vector":[1],"meta":{"b":1},"title":2}`: `a [1] {"b":1,"title":2}`,
-		`{"id":"a","vector":[1],"meta":null,"title":2}`:    `a [1] {"title":2}`,
-		`{"id":"a","vector":[1],"meta":{"b":1},"b":2}`:     `has different values for b in the metadata and beside it`,
-		`{"id":"a","vector":[1],"meta":7,"b":2}`:           `has b beside metadata that is not an object`,
-		`{"_id":{"$numberLong":"12"},"vector":[1]}`:        `12 [1] null`,
-		`{"_id":{"$numberInt":"13"},"vector":[1]}`:         `13 [1] null`,
-	} {
-		members, err := parseObject([]byte(text))
-		if err != nil {
-			t.Fatal(err)
-		}
-		v, r := &vectors{}, row{members: members}
-		if err := (&idReader{names: v.ids(), stripsID: v.stripsID}).identify(&r); err != nil {
-			t.Fatal(err)
-		}
-		p, err := v.point(r)
-		var got string
-		if err != nil {
-			got = err.Error()
-		} else {
-			meta, err := json.Marshal(p.Meta)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got = p.ID + " " + string(vectorMember(p.Vector).value) + " " + string(meta)
-		}
-		if got != want {
-			t.Errorf("%s: %s, want %s", text, got, want)
-		}
-	}
-}
-
-func TestTransposedInSteps(t *testing.T) {
-	t.Parallel()
-	for step := range int64(20) {
-		r := &transposer{stored: strings.NewReader("a1b1c1d1e1a2b2c2d2e2"), shape: &npyShape{rows: 5, columns: 2, size: 2}, step: 4 + step}
-		if err := iotest.TestReader(r, []byte("a1a2b1b2c1c2d1d2e1e2")); err != nil {
-			t.Errorf("%d bytes at once: %v", r.step, err)
-		}
-	}
-}
-
-func FuzzNPYHeader(f *testing.F) {
-	f.Add([]byte(npyMagic + "\x01\x00\x3f\x00{'descr': '<f4', 'fortran_order': False, 'shape': (2, 1), }   \n"))
-	f.Add([]byte(npyMagic + "\x02\x00\x3f\x00\x00\x00{'descr': '|i1', 'fortran_order': False, 'shape': (2, 1), } \n"))
-	f.Fuzz(func(t *testing.T, text []byte) {
-		shape, err := readNPYHeader(bytes.NewReader(text))
-		if err != nil {
-			return
-		}
-		if shape.rows < 0 || shape.columns < 0 || shape.columns > maxDimension {
-			t.Fatalf("%+v", shape)
-		}
-		shape.value(make([]byte, shape.size))
-	})
 }

@@ -20,6 +20,7 @@ type virtualTable struct {
 
 var createVirtual = regexp.MustCompile(`(?i)^\s*CREATE\s+VIRTUAL\b`)
 
+// isVirtual reports whether sql creates a virtual table.
 func isVirtual(sql string) bool { return createVirtual.MatchString(sql) }
 
 // fullTextOptions are the options that decide what FTS5 stores. FTS5 accepts abbreviations, which it tries in this
@@ -84,14 +85,6 @@ func (obj *schemaObject) shadowsAny(objects []schemaObject) bool {
 func (obj *schemaObject) hasRows() bool {
 	v := parseVirtual(obj.sql)
 	return obj.table != nil && !v.isOnlyIndex() && v.module != "fts5vocab"
-}
-
-var termInsert = regexp.MustCompile(`^INSERT INTO ("[^"]*")+\("term",`)
-
-// fillsVocabulary reports whether a statement has failed with err because it inserts into an fts5vocab table, as the
-// dumps of releases before 0.9 do. Nothing is lost, because that table derives its rows from a full-text table.
-func fillsVocabulary(sql string, err error) bool {
-	return strings.HasSuffix(err.Error(), " may not be modified") && termInsert.MatchString(sql)
 }
 
 // fullText describes what the copy of a full-text table needs besides its definition and its rows.

@@ -133,13 +133,13 @@ func TestEveryKindOfTable(t *testing.T) {
 func TestEveryModuleIsCovered(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
-	modules, err := queryTexts(t.Context(), cluster{c}, "SELECT name FROM pragma_module_list ORDER BY 1")
+	modules, err := queryTexts(t.Context(), cluster{client: c}, "SELECT name FROM pragma_module_list ORDER BY 1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	modules = slices.DeleteFunc(modules, func(module string) bool {
 		_, err := c.Exec(t.Context(), "CREATE VIRTUAL TABLE with_"+module+" USING "+module)
-		return errors.Is(err, client.ErrSQLite) && lacking(err) != ""
+		return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), "no such module")
 	})
 	expectText(t, strings.Join(modules, " "), "fts5 fts5vocab geopoly rtree rtree_i32")
 }

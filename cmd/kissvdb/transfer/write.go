@@ -15,87 +15,32 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// These constants limit the size of a batch. batchRows is the most that a node accepts. batchBytes is far
-// below a node's request limit, and a batch exceeds it only if it consists of a single large row.
-const (
-	batchRows  = 256
-	batchBytes = 1 << 20
-)
-
 // Concurrency is the number of concurrent requests when each row has to be written in a separate request.
 const Concurrency = 32
 
-// A batch collects the writes for several rows, which are applied atomically. It holds either transaction
-// operations or SQL statements.
-type batch struct {
-	client.Tx
-	statements []client.Statement
+// A Writer writes rows to a cluster in batches. It reports the rows that the cluster rejects, and writes the others.
+type Writer struct {
+	Client     *client.Client
+	model      model
+	checkpoint *checkpoint // receives the counts, and tells which rows an earlier run has written
+	// unit is the word that precedes a row's position in messages, such as "line", "row" or "statement".
+	unit     string
+	notes    io.Writer // receives warnings, and a line for each rejected row
+	progress func()    // is called after each batch
 
-	keep         bool // whether existing items are kept rather than overwritten
-	keepOrphans  bool // whether SQL rows may violate foreign keys
-	checksAtOnce bool // whether foreign keys are checked after each statement
-	// alone, if not nil, writes a row in a separate request. A model sets it for a write that a transaction
-	// cannot express.
-	alone func(context.Context, *client.Client) error
-	// frame, if not nil, returns SQL statements to run before and after the rows' statements, in the same
-	// transaction.
-	frame func(context.Context) (before, after []client.Statement, err error)
-
-	results []client.Result // the result of each statement, set by commit
+	SkipExisting bool // whether to skip rows whose id or key already exists
+	KeepOrphans  bool // whether to write SQL rows even if they violate a foreign key
+	NewIDs       bool // whether the ids of the rows are generated from the checkpoint
+	// checksAtOnce is true if a deferred check of foreign keys could let a deletion cascade that SQLite refuses.
+	checksAtOnce bool
 }
 
-// options appends IfAbsent to the options of a put if the batch must keep existing items.
-func (b *batch) options(options []client.PutOption) []client.PutOption {
-	if b.keep {
-		return append(options, client.IfAbsent())
-	}
-	return options
-}
-
-func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
-	var before, after []client.Statement
-	switch {
-	case b.alone != nil:
-		return b.alone(ctx, c)
-	case b.frame != nil:
-		if before, after, err = b.frame(ctx); err != nil || len(before)+len(b.statements)+len(after) == 0 {
-			return err
-		}
-	case b.statements == nil:
-		return c.Commit(ctx, &b.Tx)
-	}
-	// Defer foreign key checks, because a row may reference a later row in the same batch.
-	pragma := deferKeys
-	if b.keepOrphans {
-		pragma = uncheckedKeys
-	} else if b.checksAtOnce {
-		pragma = noOperation
-	}
-	before = slices.Insert(before, 0, client.Statement{SQL: pragma})
-	all := slices.Concat(before, b.statements, after)
-	done, err := withMaxTimeout(c).ExecAll(ctx, all...)
-	var refused *client.Error
-	switch {
-	case err == nil:
-		b.results = done[len(before):][:len(b.statements)]
-	case !errors.As(err, &refused) || refused.Operation < 0:
-	case refused.Operation < len(before) || refused.Operation >= len(all)-len(after):
-		// The failed statement is one of those that run before or after the rows' statements. The error is
-		// not wrapped, so that the caller does not mistake it for the error of a row and reject that row.
-		return fmt.Errorf("%s: %s", clip(all[refused.Operation].SQL), refused.Message)
-	default:
-		refused.Operation -= len(before)
-	}
-	return err
-}
-
-// A writer writes rows in batches.
-type writer struct {
-	*importer
+// A batcher is the state of one call of Writer.Copy.
+type batcher struct {
+	*Writer
 	ids      idLines
 	existing idSet // the ids in the cluster, or nil until dropExisting has fetched them
 	repeats  repeats
-
 	rows     []row // the buffered rows that have not been written yet
 	bytes    int
 	attempts int // the number of transactions attempted since the last checkpoint
@@ -103,38 +48,38 @@ type writer struct {
 
 // copy writes all rows from the reader to the cluster in batches, skipping the rows that the checkpoint
 // records as done.
-func (im *importer) copy(ctx context.Context, in rowReader) error {
-	w := &writer{importer: im, ids: newIDLines(), repeats: repeats{}}
-	defer w.repeats.report(im.notes, im.unit)
+func (w *Writer) copy(ctx context.Context, in rowReader) error {
+	b := &batcher{Writer: w, ids: newIDLines(), repeats: repeats{}}
+	defer b.repeats.report(w.notes, w.unit)
 	for n := 0; ; n++ {
 		r, err := in.next()
 		if err != nil {
 			if errors.Is(err, io.EOF) {
 				err = nil
 			}
-			return errors.Join(w.flush(ctx), err)
+			return errors.Join(b.flush(ctx), err)
 		}
-		if n < w.checkpoint.Rows {
-			w.ids.add(&r)
+		if n < b.checkpoint.Rows {
+			b.ids.add(&r)
 			continue
 		}
 		size := r.size()
-		if len(w.rows) == batchRows ||
-			len(w.rows) > 0 && (w.bytes+size > batchBytes || r.beginsBatch() || w.rows[0].needsOwnBatch()) {
-			if err := w.flush(ctx); err != nil {
+		if len(b.rows) == batchRows ||
+			len(b.rows) > 0 && (b.bytes+size > batchBytes || r.beginsBatch() || b.rows[0].needsOwnBatch()) {
+			if err := b.flush(ctx); err != nil {
 				return err
 			}
 		}
-		w.rows = append(w.rows, r)
-		w.bytes += size
+		b.rows = append(b.rows, r)
+		b.bytes += size
 	}
 }
 
 // copyAll is like copy, but takes the rows from an iterator.
-func (im *importer) copyAll(ctx context.Context, rows iter.Seq2[row, error]) error {
+func (w *Writer) copyAll(ctx context.Context, rows iter.Seq2[row, error]) error {
 	next, stop := iter.Pull2(rows)
 	defer stop()
-	return im.copy(ctx, rowFunc(func() (row, error) {
+	return w.copy(ctx, rowFunc(func() (row, error) {
 		r, err, ok := next()
 		if !ok {
 			return r, io.EOF
@@ -143,11 +88,8 @@ func (im *importer) copyAll(ctx context.Context, rows iter.Seq2[row, error]) err
 	}))
 }
 
-// needsOwnBatch reports whether the row must be a transaction of its own.
-func (r *row) needsOwnBatch() bool { return r.stmt != nil && r.stmt.then != nil }
-
 // flush writes the pending rows and saves the checkpoint.
-func (w *writer) flush(ctx context.Context) error {
+func (w *batcher) flush(ctx context.Context) error {
 	rows := len(w.rows)
 	w.attempts = 0
 	if err := w.model.prepare(ctx, w.Client, w.rows); err != nil {
@@ -172,9 +114,10 @@ func (w *writer) flush(ctx context.Context) error {
 // dropExisting removes the buffered rows that are known to exist in the cluster. Discovering an existing
 // row by trying to write it costs one request, so after batchRows rows have been skipped, dropExisting
 // fetches all existing ids once.
-func (w *writer) dropExisting(ctx context.Context) (err error) {
-	if w.existing == nil && w.checkpoint.Skipped >= batchRows && w.model.ids() != nil && len(w.rows) > 0 {
-		w.existing, err = readIDs(ctx, w.Client, w.model)
+func (w *batcher) dropExisting(ctx context.Context) (err error) {
+	hasID := func(r row) bool { return r.id != "" }
+	if m, ok := w.model.(lister); ok && w.existing == nil && w.checkpoint.Skipped >= batchRows && slices.ContainsFunc(w.rows, hasID) {
+		w.existing, err = readIDs(ctx, w.Client, m)
 	}
 	pending := len(w.rows)
 	w.rows = slices.DeleteFunc(w.rows, func(r row) bool { return r.err == nil && w.existing.has(r.id) })
@@ -184,7 +127,7 @@ func (w *writer) dropExisting(ctx context.Context) (err error) {
 
 // write writes rows in one transaction. A refused row fails the whole transaction, so write rejects that
 // row and retries with the remaining rows.
-func (w *writer) write(ctx context.Context, rows []row) error {
+func (w *batcher) write(ctx context.Context, rows []row) error {
 	for {
 		b := &batch{keep: w.SkipExisting, keepOrphans: w.KeepOrphans, checksAtOnce: w.checksAtOnce}
 		rows = slices.DeleteFunc(rows, func(r row) bool {
@@ -250,7 +193,7 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 
 // nextKey increments w.attempts and returns the idempotency key for the next transaction. It skips the keys
 // in checkpoint.Aborted.
-func (w *writer) nextKey() string {
+func (w *batcher) nextKey() string {
 	for {
 		w.attempts++
 		key := fmt.Sprintf("%s-%d-%d", w.checkpoint.Key, w.checkpoint.Rows, w.attempts)
@@ -261,7 +204,7 @@ func (w *writer) nextKey() string {
 }
 
 // writeEach writes each row in a separate request, concurrently. Rows that already exist count as skipped.
-func (w *writer) writeEach(ctx context.Context, rows []row) error {
+func (w *batcher) writeEach(ctx context.Context, rows []row) error {
 	outcomes, seen := make([]error, len(rows)), map[string]bool{}
 	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(Concurrency)
@@ -308,24 +251,24 @@ func exists(err error) bool {
 }
 
 // where describes the position of r for a message, such as "line 12".
-func (im *importer) where(r *row) string {
+func (w *Writer) where(r *row) string {
 	if r.line == 0 {
-		return im.unit + " " + strconv.Quote(r.id)
+		return w.unit + " " + strconv.Quote(r.id)
 	}
-	return im.unit + " " + strconv.Itoa(r.line)
+	return w.unit + " " + strconv.Itoa(r.line)
 }
 
 // maxDuplicates limits the warnings about repeated ids.
 const maxDuplicates = 100
 
 // count adds a row that was written or skipped to the result.
-func (w *writer) count(r *row, skipped bool) {
+func (w *batcher) count(r *row, skipped bool) {
 	if skipped {
 		w.checkpoint.Skipped++
 		return
 	}
-	if table, ok := w.model.(*sqlTable); ok {
-		table.warnAboutText(r)
+	if m, ok := w.model.(rowChecker); ok {
+		m.checkWritten(r)
 	}
 	line, replaces := w.ids.add(r)
 	if !replaces {
@@ -339,7 +282,7 @@ func (w *writer) count(r *row, skipped bool) {
 	}
 }
 
-func (w *writer) reject(r *row, err error) {
+func (w *batcher) reject(r *row, err error) {
 	if errors.Is(err, errExpired) {
 		w.checkpoint.Expired++
 		return
