@@ -24,7 +24,7 @@ type ambiguity struct {
 
 // String describes the ambiguous cell for an error message.
 func (a *ambiguity) String() string {
-	text := fmt.Sprintf("line %d, column %s: %s", a.at.line, a.name, clip(a.at.cell))
+	text := fmt.Sprintf("line %d, column %s: %s", a.at.line, a.name, Clip(a.at.cell))
 	if a.among == nil {
 		return text + " can have a decimal or a thousands separator"
 	}

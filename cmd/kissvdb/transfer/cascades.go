@@ -39,7 +39,7 @@ func (c *cascades) unenforced() int {
 }
 
 // follow takes note of a statement with the given change and effects.
-func (c *cascades) follow(r row, change syntax.Change, e effects, keysOff bool) {
+func (c *cascades) follow(r Row, change syntax.Change, e effects, keysOff bool) {
 	if c.suspect > 0 {
 		return
 	}
@@ -50,14 +50,14 @@ func (c *cascades) follow(r row, change syntax.Change, e effects, keysOff bool) 
 		delete(c.triggered, table)
 		delete(c.damaged, table)
 		if keysOff {
-			c.damageChildren(table, r.line)
+			c.damageChildren(table, r.Line)
 		}
 	case len(c.damaged) > 0 && (change.Sources != nil || c.triggered[table]):
 		c.suspect = c.unenforced() // The statement may read a damaged table.
 	case keysOff && len(c.parents) > 0 && ((e.deletes || e.replaces) && c.reachesParent(table) || c.onWrite && c.writesToParent()):
-		c.suspect = r.line
+		c.suspect = r.Line
 	}
-	c.define(r.stmt.sql, change, e)
+	c.define(r.Statement.SQL, change, e)
 }
 
 // define adds the foreign keys, constraints and triggers of a statement to the schema.

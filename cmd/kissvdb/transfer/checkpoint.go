@@ -34,16 +34,16 @@ type checkpoint struct {
 	Dialect   string `json:",omitempty"`
 	SkipLines int    `json:",omitempty"`
 
-	resumed bool   `json:"-"` // whether an earlier run has saved the checkpoint
+	Resumed bool   `json:"-"` // whether an earlier run has saved the checkpoint
 	path    string // the checkpoint file, or empty if progress is not saved
 }
 
-// newCheckpoint returns a checkpoint at the first row. It is not saved until Attach gives it a file.
-func newCheckpoint() *checkpoint { return &checkpoint{Key: keyPrefix + rand.Text()} }
+// NewCheckpoint returns a checkpoint at the first row. It is not saved until Attach gives it a file.
+func NewCheckpoint() *checkpoint { return &checkpoint{Key: keyPrefix + rand.Text()} }
 
-// attach stores the checkpoint next to the input file at path, which origin describes. origin is nil for a stream.
+// Attach stores the checkpoint next to the input file at path, which origin describes. origin is nil for a stream.
 // If resume is set, attach continues from the checkpoint that is there, which must have the same options.
-func (c *checkpoint) attach(path string, origin fs.FileInfo, resume bool) error {
+func (c *checkpoint) Attach(path string, origin fs.FileInfo, resume bool) error {
 	if origin == nil {
 		if resume {
 			return usage.Invalid("--resume", "needs a file: standard input cannot be read again")
@@ -72,16 +72,16 @@ func (c *checkpoint) attach(path string, origin fs.FileInfo, resume bool) error 
 	if last.Dialect != c.Dialect || last.SkipLines != c.SkipLines {
 		return usage.Invalid("--resume", "needs the same --dialect and --skip-lines as the interrupted import")
 	}
-	last.path, last.resumed = c.path, true
+	last.path, last.Resumed = c.path, true
 	*c = last
 	return nil
 }
 
 const keyPrefix = "import-"
 
-// idPrefix returns the prefix of the ids that the import generates. A resumed import uses the same prefix,
+// IDPrefix returns the prefix of the ids that the import generates. A resumed import uses the same prefix,
 // so that a row that is sent again replaces its earlier copy instead of being duplicated.
-func (c *checkpoint) idPrefix() string {
+func (c *checkpoint) IDPrefix() string {
 	return fmt.Sprintf("%.12s", strings.ToLower(strings.TrimPrefix(c.Key, keyPrefix)))
 }
 
@@ -106,8 +106,8 @@ func (c *checkpoint) save() error {
 	return err
 }
 
-// remove deletes the checkpoint file, once the import is complete.
-func (c *checkpoint) remove() error {
+// Remove deletes the checkpoint file, once the import is complete.
+func (c *checkpoint) Remove() error {
 	if c.path == "" {
 		return nil
 	}
@@ -131,8 +131,8 @@ type Result struct {
 	Differing int
 }
 
-// add adds the counts of other to r.
-func (r *Result) add(other Result) {
+// Add adds the counts of other to r.
+func (r *Result) Add(other Result) {
 	r.Written += other.Written
 	r.Replaced += other.Replaced
 	r.Rejected += other.Rejected

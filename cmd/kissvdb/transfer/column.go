@@ -221,7 +221,7 @@ func (j *jsonSummary) add(line int, cell string) {
 		if j.decoded == nil {
 			j.decoded = &column{}
 		}
-		text := unquote(value)
+		text := Unquote(value)
 		j.decoded.add(line, text)
 		j.fragile = j.fragile || strings.TrimSpace(text) == "" || strings.Contains(text, "\r\n")
 	case '0':
@@ -229,7 +229,7 @@ func (j *jsonSummary) add(line int, cell string) {
 	case 'n':
 		j.nulls++
 	case '{':
-		if isBlob(value) {
+		if IsBlob(value) {
 			j.blobs++
 		}
 	}

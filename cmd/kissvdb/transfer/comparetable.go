@@ -24,10 +24,10 @@ const maxParameters = 32766
 // row that has reused the key.
 func (m *merge) compare(ctx context.Context) error {
 	for _, obj := range m.objects {
-		if !obj.hasRows() {
+		if !obj.HasRows() {
 			continue
 		}
-		t := m.tables[obj.name]
+		t := m.tables[obj.Name]
 		references, err := t.references(ctx)
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ type suspects struct {
 func (s *suspects) add(key string, rows int) {
 	const maxExamples = 3
 	s.rows += rows
-	key = clip(key)
+	key = Clip(key)
 	switch {
 	case slices.Contains(s.keys, key):
 	case len(s.keys) < maxExamples:
@@ -90,12 +90,12 @@ func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspe
 			if err == nil && t.exists {
 				matches, err = t.lookUp(ctx, t.merge.Client, rows)
 			}
-			var written []row
+			var written []Row
 			for i, match := range matches {
 				if match == absent || t.merge.overwrite {
 					written = append(written, rows[i])
 				} else if match == different {
-					kept.add(rows[i].id, 1)
+					kept.add(rows[i].ID, 1)
 				}
 			}
 			for i := 0; i < len(refs) && written != nil && err == nil; i++ {
@@ -116,16 +116,16 @@ func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspe
 
 // batches splits SQL rows into groups that are small enough to bind all their values as parameters of one
 // statement.
-func batches(all iter.Seq2[row, error]) iter.Seq2[[]row, error] {
-	return func(yield func([]row, error) bool) {
-		var rows []row
+func batches(all iter.Seq2[Row, error]) iter.Seq2[[]Row, error] {
+	return func(yield func([]Row, error) bool) {
+		var rows []Row
 		bytes := 0
 		for r, err := range all {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			full := len(rows) == min(batchRows, maxParameters/len(r.stmt.values)) || bytes+r.size() > batchBytes
+			full := len(rows) == min(BatchRows, maxParameters/len(r.Statement.Values)) || bytes+r.Size() > BatchBytes
 			if full && rows != nil {
 				if !yield(rows, nil) {
 					return
@@ -133,7 +133,7 @@ func batches(all iter.Seq2[row, error]) iter.Seq2[[]row, error] {
 				rows, bytes = nil, 0
 			}
 			rows = append(rows, r)
-			bytes += r.size()
+			bytes += r.Size()
 		}
 		if rows != nil {
 			yield(rows, nil)
@@ -143,17 +143,17 @@ func batches(all iter.Seq2[row, error]) iter.Seq2[[]row, error] {
 
 // lookUp looks up each of the rows by key in the cluster's table, and reports whether it is absent, equal
 // or different there.
-func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []row) ([]match, error) {
+func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []Row) ([]match, error) {
 	var tuples []string
 	var params []any
 	for i, r := range rows {
-		marks, values := parameters(r.stmt.values)
+		marks, values := Parameters(r.Statement.Values)
 		tuples = append(tuples, "("+strings.Join(marks, ",")+","+strconv.Itoa(i)+")")
 		params = append(params, values...)
 	}
 	query := fmt.Sprintf("SELECT r.column%d AS position, %s AS same FROM (VALUES %s) r CROSS JOIN %s t ON %s",
 		len(s.columns)+1, s.sameValues(), strings.Join(tuples, ","), sqlite3.QuoteIdentifier(s.name), s.sameKey())
-	result, err := withMaxTimeout(c).Query(ctx, query, params...)
+	result, err := WithMaxTimeout(c).Query(ctx, query, params...)
 	if err != nil {
 		return nil, err
 	}
@@ -223,15 +223,15 @@ func (t *mergeTable) references(ctx context.Context) (all []*reference, err erro
 	m := t.merge
 	keys := `SELECT "table", seq, "from",` +
 		` coalesce("to", (SELECT name FROM pragma_table_info(f."table") WHERE pk = seq + 1))` +
-		" FROM pragma_foreign_key_list(" + literal(quote(t.name)) + ") f ORDER BY id, seq"
-	for r, err := range m.file.query(ctx, keys) {
+		" FROM pragma_foreign_key_list(" + Literal(Quote(t.name)) + ") f ORDER BY id, seq"
+	for r, err := range m.file.Query(ctx, keys) {
 		if err != nil {
 			return nil, err
 		}
 		if string(r[1]) == "0" {
-			all = append(all, &reference{child: t, parent: tableShape{name: unquote(r[0])}, join: "true"})
+			all = append(all, &reference{child: t, parent: tableShape{name: Unquote(r[0])}, join: "true"})
 		}
-		ref, from, to := all[len(all)-1], unquote(r[2]), unquote(r[3])
+		ref, from, to := all[len(all)-1], Unquote(r[2]), Unquote(r[3])
 		ref.parent.key = append(ref.parent.key, syntax.FoldName(to))
 		ref.join += " AND p." + sqlite3.QuoteIdentifier(to) + " = c." + sqlite3.QuoteIdentifier(from)
 	}
@@ -241,8 +241,8 @@ func (t *mergeTable) references(ctx context.Context) (all []*reference, err erro
 		}
 	}
 	return slices.DeleteFunc(all, func(ref *reference) bool {
-		lacks := func(column string) bool { return !hasName(ref.parent.columns, column) }
-		overwritten := m.overwrite && findObject(m.objects, schemaObject{name: ref.parent.name}) != nil
+		lacks := func(column string) bool { return !HasName(ref.parent.columns, column) }
+		overwritten := m.overwrite && FindObject(m.objects, Object{Name: ref.parent.name}) != nil
 		return overwritten || slices.ContainsFunc(ref.parent.key, lacks)
 	}), nil
 }
@@ -250,18 +250,18 @@ func (t *mergeTable) references(ctx context.Context) (all []*reference, err erro
 // sharedColumns returns the lowercase names of the stored columns that table has in both the file and the
 // cluster.
 func (m *merge) sharedColumns(ctx context.Context, table string) ([]string, error) {
-	query := "SELECT lower(name) FROM pragma_table_xinfo(" + literal(quote(table)) + ") WHERE hidden IN (0, 3)"
-	old, err := queryTexts(ctx, m.file, query)
+	query := "SELECT lower(name) FROM pragma_table_xinfo(" + Literal(Quote(table)) + ") WHERE hidden IN (0, 3)"
+	old, err := QueryTexts(ctx, m.file, query)
 	if err != nil {
 		return nil, err
 	}
-	live, err := queryTexts(ctx, cluster{client: m.Client}, query)
+	live, err := QueryTexts(ctx, Cluster{Client: m.Client}, query)
 	return slices.DeleteFunc(old, func(name string) bool { return !slices.Contains(live, name) }), err
 }
 
 // check looks up the parent row of each of the children in both the file and the cluster. It adds the
 // children whose parent differs to ref.suspects.
-func (ref *reference) check(ctx context.Context, children []row) error {
+func (ref *reference) check(ctx context.Context, children []Row) error {
 	counts := map[string]int{}
 	for parents, err := range batches(ref.parents(ctx, children, counts)) {
 		var matches []match
@@ -273,7 +273,7 @@ func (ref *reference) check(ctx context.Context, children []row) error {
 		}
 		for i, match := range matches {
 			if match == different {
-				ref.suspects.add(parents[i].id, counts[parents[i].id])
+				ref.suspects.add(parents[i].ID, counts[parents[i].ID])
 			}
 		}
 	}
@@ -282,26 +282,26 @@ func (ref *reference) check(ctx context.Context, children []row) error {
 
 // parents follows the foreign key from the given child rows, and yields their parent rows in the source file.
 // For each parent row, it sets counts[row.id] to the number of the given child rows that reference it.
-func (ref *reference) parents(ctx context.Context, children []row, counts map[string]int) iter.Seq2[row, error] {
+func (ref *reference) parents(ctx context.Context, children []Row, counts map[string]int) iter.Seq2[Row, error] {
 	t := ref.child
 	tuples := make([]string, len(children))
 	for i, r := range children {
 		var key []jsontext.Value
 		for _, column := range t.key {
-			key = append(key, r.stmt.values[slices.Index(t.columns, column)])
+			key = append(key, r.Statement.Values[slices.Index(t.columns, column)])
 		}
-		tuples[i] = "(" + strings.Join(literals(key), ",") + ")"
+		tuples[i] = "(" + strings.Join(Literals(key), ",") + ")"
 	}
 	query := fmt.Sprintf("SELECT count(*), %s, %s FROM %s c JOIN %s p ON %s WHERE (%s) IN (VALUES %s) GROUP BY %s",
 		ref.parent.id("p"), qualify("p", ref.parent.columns),
 		sqlite3.QuoteIdentifier(t.source), sqlite3.QuoteIdentifier(ref.parent.name), ref.join,
 		qualify("c", t.key), strings.Join(tuples, ","), qualify("p", ref.parent.key))
-	return func(yield func(row, error) bool) {
-		for values, err := range t.merge.file.query(ctx, query) {
-			var r row
+	return func(yield func(Row, error) bool) {
+		for values, err := range t.merge.file.Query(ctx, query) {
+			var r Row
 			if err == nil {
-				r = row{id: unquote(values[1]), stmt: &dumpStatement{values: values[2:]}}
-				counts[r.id], err = strconv.Atoi(string(values[0]))
+				r = Row{ID: Unquote(values[1]), Statement: &Statement{Values: values[2:]}}
+				counts[r.ID], err = strconv.Atoi(string(values[0]))
 			}
 			if !yield(r, err) {
 				return
@@ -312,5 +312,5 @@ func (ref *reference) parents(ctx context.Context, children []row, counts map[st
 
 // qualify returns the columns as a comma-separated SQL list, each quoted and prefixed with table.
 func qualify(table string, columns []string) string {
-	return table + "." + strings.Join(quoteNames(columns), ","+table+".")
+	return table + "." + strings.Join(QuoteNames(columns), ","+table+".")
 }

@@ -23,16 +23,16 @@ type copier struct {
 	// dryRun makes the copier only count rows. Rows that already exist count as skipped.
 	dryRun bool
 	notes  io.Writer
-	bar    *bar
+	bar    *Bar
 }
 
 // A rowSet provides the rows to copy for one collection, table or range of keys.
 type rowSet struct {
 	name  string // the name shown to the user, such as doc/books
-	model model
+	model Model
 	size  int // number of rows
 	// rows yields the rows, in the same order each time it is iterated.
-	rows iter.Seq2[row, error]
+	rows iter.Seq2[Row, error]
 
 	// The following fields are set by copier.compare.
 	found    Result           // the counts that a dry run reports
@@ -50,7 +50,7 @@ const (
 
 // A matchedRow is a row that was compared with the cluster.
 type matchedRow struct {
-	row
+	Row
 	match match
 }
 
@@ -58,14 +58,14 @@ type matchedRow struct {
 // set.existing and set.found. The iterator must yield the comparison of every row, in the same order as
 // set.rows.
 func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[matchedRow, error]) error {
-	c.bar.reset(int64(set.size))
-	defer c.bar.clear()
+	c.bar.Reset(int64(set.size))
+	defer c.bar.Clear()
 	position := 0
 	for r, err := range matches {
 		switch {
 		case err != nil || ctx.Err() != nil:
 			return cmp.Or(err, ctx.Err())
-		case errors.Is(set.model.write(&batch{}, r.row), errExpired):
+		case errors.Is(set.model.Write(&Batch{}, r.Row), ErrExpired):
 			set.found.Expired++
 		case r.match == absent:
 			set.found.Written++
@@ -77,14 +77,14 @@ func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[mat
 			}
 		}
 		position++
-		c.bar.show(int64(position), position)
+		c.bar.Show(int64(position), position)
 	}
 	return nil
 }
 
 // copy writes the rows of set to the cluster, using m to turn each row into a write. Unless c.overwrite is
 // set, rows that already exist are skipped.
-func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error) {
+func (c *copier) copy(ctx context.Context, set *rowSet, m Model) (Result, error) {
 	if c.dryRun {
 		return set.found, nil
 	}
@@ -92,15 +92,15 @@ func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error)
 	if !c.overwrite {
 		rows, kept = set.missing(), set.found.Skipped
 	}
-	c.bar.reset(int64(set.size - kept))
-	defer c.bar.clear()
+	c.bar.Reset(int64(set.size - kept))
+	defer c.bar.Clear()
 	w := &Writer{
-		Client: c.Client, model: m, checkpoint: newCheckpoint(), unit: set.name, notes: c.notes,
+		Client: c.Client, Model: m, Checkpoint: NewCheckpoint(), Unit: set.name, Notes: c.notes,
 		SkipExisting: !c.overwrite, KeepOrphans: c.keepOrphans,
 	}
-	w.progress = func() { c.bar.show(int64(w.checkpoint.Rows), w.checkpoint.Rows) }
-	err := w.copyAll(ctx, rows)
-	done := w.checkpoint.Result
+	w.Progress = func() { c.bar.Show(int64(w.Checkpoint.Rows), w.Checkpoint.Rows) }
+	err := w.CopyAll(ctx, rows)
+	done := w.Checkpoint.Result
 	// done.Skipped counts rows that the comparison did not find in the cluster, but that could not be
 	// inserted. Count them as differing: either another client has written them since, or they conflict
 	// with another row on a unique column.
@@ -110,8 +110,8 @@ func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error)
 }
 
 // missing yields the rows that copier.compare did not find in the cluster.
-func (s *rowSet) missing() iter.Seq2[row, error] {
-	return func(yield func(row, error) bool) {
+func (s *rowSet) missing() iter.Seq2[Row, error] {
+	return func(yield func(Row, error) bool) {
 		position := 0
 		for r, err := range s.rows {
 			if (err != nil || !s.existing.ContainsInt(position)) && !yield(r, err) {

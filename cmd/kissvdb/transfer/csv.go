@@ -157,7 +157,7 @@ func (r *recordReader) read() (record, error) {
 }
 
 func (r *recordReader) nextLine() (string, error) {
-	line, err := readLine(r.text)
+	line, err := ReadLine(r.text)
 	if errors.Is(err, io.EOF) {
 		return "", err
 	}

@@ -19,7 +19,7 @@ func TestWideLines(t *testing.T) {
 		{"empty cells", "", "id,a\n" + commas + "\n1,x" + commas, `{"id":1,"a":"x"}`, ""},
 		{"a late value", "", "id,a\n" + commas + "y\n1,x", `{"id":1,"a":"x"}`, "line 2: has more than 100000 cells"},
 		{"a header", "", "id,a" + commas + "b\n1,x", "", "line 1: has more than 100000 cells"},
-		{"a dialect", dialectPostgres, "id,a\n" + commas, "", "line 2: has 300001 cells"},
+		{"a dialect", DialectPostgres, "id,a\n" + commas, "", "line 2: has 300001 cells"},
 	} {
 		got, report, err := readAll(t, "a.csv", tt.text, Options{Dialect: tt.dialect})
 		if err != nil {

@@ -12,42 +12,42 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// A database is a SQLite database that can be queried: either a cluster's database or a local file.
-type database interface {
-	query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error]
+// A DB is a SQLite database that can be queried: either a cluster's database or a local file.
+type DB interface {
+	Query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error]
 }
 
-// queryTexts runs a query and returns the first column of each row, which must be text.
-func queryTexts(ctx context.Context, db database, sql string) (values []string, err error) {
-	for r, err := range db.query(ctx, sql) {
+// QueryTexts runs a query and returns the first column of each row, which must be text.
+func QueryTexts(ctx context.Context, db DB, sql string) (values []string, err error) {
+	for r, err := range db.Query(ctx, sql) {
 		if err != nil {
 			return nil, err
 		}
-		values = append(values, unquote(r[0]))
+		values = append(values, Unquote(r[0]))
 	}
 	return values, nil
 }
 
-// withMaxTimeout returns a client with the longest possible statement timeout, so that statements on large
+// WithMaxTimeout returns a client with the longest possible statement timeout, so that statements on large
 // tables can finish.
-func withMaxTimeout(c *client.Client) *client.Client {
+func WithMaxTimeout(c *client.Client) *client.Client {
 	return c.WithStatementTimeout(client.MaxStatementTimeout)
 }
 
-// wasAborted reports whether err means that an operator aborted the statement. The import must not retry an
+// WasAborted reports whether err means that an operator aborted the statement. The import must not retry an
 // aborted statement, whereas it retries a statement that exceeds a limit by sending smaller requests. Both
 // errors have the same code, so wasAborted checks the message.
-func wasAborted(err error) bool {
+func WasAborted(err error) bool {
 	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
 }
 
-// cluster implements the database interface by querying a running cluster.
-type cluster struct{ client *client.Client }
+// Cluster implements the database interface by querying a running cluster.
+type Cluster struct{ Client *client.Client }
 
-// query implements DB.
-func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
+// Query implements DB.
+func (c Cluster) Query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
 	return func(yield func([]jsontext.Value, error) bool) {
-		for r, err := range withMaxTimeout(c.client).QueryRows(ctx, sql) {
+		for r, err := range WithMaxTimeout(c.Client).QueryRows(ctx, sql) {
 			values := make([]jsontext.Value, len(r.Values))
 			for i, value := range r.Values {
 				values[i] = jsontext.Value(value)

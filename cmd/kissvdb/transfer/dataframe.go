@@ -23,13 +23,13 @@ const indexMember = "index"
 
 // prefixedRows is a rowReader that returns some buffered rows before it continues with another reader.
 type prefixedRows struct {
-	first []row
-	then  rowReader
+	first []Row
+	then  Reader
 }
 
-func (q *prefixedRows) next() (row, error) {
+func (q *prefixedRows) Next() (Row, error) {
 	if len(q.first) == 0 {
-		return q.then.next()
+		return q.then.Next()
 	}
 	r := q.first[0]
 	q.first = q.first[1:]
@@ -39,15 +39,15 @@ func (q *prefixedRows) next() (row, error) {
 // errRows is a rowReader that only returns an error, possibly io.EOF.
 type errRows struct{ err error }
 
-func (f errRows) next() (row, error) { return row{}, f.err }
+func (f errRows) Next() (Row, error) { return Row{}, f.err }
 
 // expandFrame returns the rows of a pandas DataFrame if the input consists of a single JSON object that
 // encodes a DataFrame. Otherwise it returns the input rows unchanged. keepIndex keeps the DataFrame's index
 // even if it is just the row number.
-func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowReader, isFrame bool) {
-	var first []row
-	r, err := in.next()
-	for ; err == nil; r, err = in.next() {
+func expandFrame(in Reader, keepIndex bool, notes io.Writer) (expanded Reader, isFrame bool) {
+	var first []Row
+	r, err := in.Next()
+	for ; err == nil; r, err = in.Next() {
 		first = append(first, r)
 		if len(first) == 2 {
 			return &prefixedRows{first, in}, false
@@ -56,9 +56,9 @@ func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowRea
 	if len(first) == 0 || err != io.EOF { //nolint:errorlint // a wrapped io.EOF is a syntax error
 		return &prefixedRows{first, errRows{err}}, false
 	}
-	frame, index := splitFrame(first[0].members)
+	frame, index := splitFrame(first[0].Members)
 	if frame == nil {
-		frame, index = nestedFrame(first[0].members, notes)
+		frame, index = nestedFrame(first[0].Members, notes)
 	}
 	if frame == nil {
 		return &prefixedRows{first, errRows{err}}, false
@@ -67,13 +67,13 @@ func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowRea
 		keepIndex = keepIndex || string(label) != strconv.Itoa(i)
 	}
 	for i := range frame {
-		frame[i].line = i + 1
+		frame[i].Line = i + 1
 		if keepIndex && len(index) == len(frame) {
 			name := indexMember
-			for frame[i].find(name) >= 0 {
+			for frame[i].Find(name) >= 0 {
 				name += "_"
 			}
-			frame[i].members = slices.Insert(frame[i].members, 0, newMember(name, index[i]))
+			frame[i].Members = slices.Insert(frame[i].Members, 0, NewMember(name, index[i]))
 		}
 	}
 	return &prefixedRows{frame, errRows{err}}, true
@@ -82,12 +82,12 @@ func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowRea
 // nestedFrame decodes a pandas DataFrame saved with orient="columns" or orient="index". It returns nil
 // unless the index consists of integers, because nothing else distinguishes the two layouts from each other
 // and from an ordinary object.
-func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext.Value) {
-	inner := make([][]member, len(outer))
+func nestedFrame(outer []Member, notes io.Writer) (frame []Row, index []jsontext.Value) {
+	inner := make([][]Member, len(outer))
 	for i, m := range outer {
 		var err error
-		inner[i], err = parseObject(m.value)
-		if err != nil || !slices.EqualFunc(inner[i], inner[0], func(a, b member) bool { return a.name == b.name }) {
+		inner[i], err = ParseObject(m.Value)
+		if err != nil || !slices.EqualFunc(inner[i], inner[0], func(a, b Member) bool { return a.Name == b.Name }) {
 			return nil, nil
 		}
 	}
@@ -95,15 +95,15 @@ func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext
 		return nil, nil
 	}
 	if index = integerNames(inner[0]); index != nil {
-		frame = make([]row, len(index))
+		frame = make([]Row, len(index))
 		for j, column := range outer {
 			for i := range frame {
-				frame[i].members = append(frame[i].members, member{column.name, column.quoted, inner[j][i].value})
+				frame[i].Members = append(frame[i].Members, Member{column.Name, column.Quoted, inner[j][i].Value})
 			}
 		}
 	} else if index = integerNames(outer); index != nil {
 		for _, members := range inner {
-			frame = append(frame, row{members: members})
+			frame = append(frame, Row{Members: members})
 		}
 	} else if len(inner[0]) > 1 {
 		fmt.Fprintln(notes, `warning: the file is read as a single row: `+
@@ -113,36 +113,36 @@ func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext
 }
 
 // integerNames returns the names of members if all are integers, else nil.
-func integerNames(members []member) (names []jsontext.Value) {
+func integerNames(members []Member) (names []jsontext.Value) {
 	for _, m := range members {
-		if n, err := strconv.ParseInt(m.name, 10, 64); err != nil || strconv.FormatInt(n, 10) != m.name {
+		if n, err := strconv.ParseInt(m.Name, 10, 64); err != nil || strconv.FormatInt(n, 10) != m.Name {
 			return nil
 		}
-		names = append(names, jsontext.Value(m.name))
+		names = append(names, jsontext.Value(m.Name))
 	}
 	return names
 }
 
 // splitFrame decodes a pandas DataFrame saved with orient="split" or orient="table". It returns nil for any
 // other object.
-func splitFrame(members []member) (frame []row, index []jsontext.Value) {
-	r := row{members: members}
-	names, schema, data := elements(r.take("columns")), r.take("schema"), elements(r.take("data"))
-	index = elements(r.take("index"))
-	if len(r.members) > 0 || names == nil && !bytes.Contains(schema, []byte(`"pandas_version"`)) {
+func splitFrame(members []Member) (frame []Row, index []jsontext.Value) {
+	r := Row{Members: members}
+	names, schema, data := elements(r.Take("columns")), r.Take("schema"), elements(r.Take("data"))
+	index = elements(r.Take("index"))
+	if len(r.Members) > 0 || names == nil && !bytes.Contains(schema, []byte(`"pandas_version"`)) {
 		return nil, nil
 	}
 	for _, element := range data {
-		var r row
+		var r Row
 		if names == nil {
-			r.members, r.err = parseObject(element)
+			r.Members, r.Err = ParseObject(element)
 		} else if values := elements(element); len(values) != len(names) {
 			return nil, nil
 		} else {
 			for i, value := range values {
 				// A column label that is neither a string nor a number yields an empty name.
 				name, _ := idText(names[i])
-				r.members = append(r.members, newMember(name, value))
+				r.Members = append(r.Members, NewMember(name, value))
 			}
 		}
 		frame = append(frame, r)

@@ -12,30 +12,30 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// A declaredTable holds the declarations of an SQL table's columns, which decide how values are read and written.
-type declaredTable struct {
-	name  string
-	notes io.Writer
+// A DeclaredTable holds the declarations of an SQL table's columns, which decide how values are read and written.
+type DeclaredTable struct {
+	Name  string
+	Notes io.Writer
 	// columns holds the table's column declarations, keyed by the folded name of the column.
 	columns map[string]sqlColumn
 	// insertable names, in order, the columns of an existing table that are neither generated nor hidden.
 	insertable []string
-	// newTypes holds the inferred SQL type of each column, if known, for use when the table has to be
+	// NewTypes holds the inferred SQL type of each column, if known, for use when the table has to be
 	// created.
-	newTypes map[string]string
+	NewTypes map[string]string
 	warned   map[columnWarning]bool
 }
 
-// newDeclaredTable returns a table without columns. notes receives notes and warnings.
-func newDeclaredTable(name string, notes io.Writer) *declaredTable {
-	return &declaredTable{
-		name: name, notes: notes,
-		columns: map[string]sqlColumn{}, newTypes: map[string]string{}, warned: map[columnWarning]bool{},
+// NewDeclaredTable returns a table without columns. notes receives notes and warnings.
+func NewDeclaredTable(name string, notes io.Writer) *DeclaredTable {
+	return &DeclaredTable{
+		Name: name, Notes: notes,
+		columns: map[string]sqlColumn{}, NewTypes: map[string]string{}, warned: map[columnWarning]bool{},
 	}
 }
 
-// declare adds a column of the existing table. It is insertable unless it is generated or hidden.
-func (t *declaredTable) declare(name, sqlType string, hasDefault, insertable bool) {
+// Declare adds a column of the existing table. It is insertable unless it is generated or hidden.
+func (t *DeclaredTable) Declare(name, sqlType string, hasDefault, insertable bool) {
 	column := declareColumn(sqlType)
 	column.hasDefault = hasDefault
 	t.columns[syntax.FoldName(name)] = column
@@ -44,18 +44,18 @@ func (t *declaredTable) declare(name, sqlType string, hasDefault, insertable boo
 	}
 }
 
-// hasColumns reports whether the table has any column.
-func (t *declaredTable) hasColumns() bool { return len(t.columns) > 0 }
+// HasColumns reports whether the table has any column.
+func (t *DeclaredTable) HasColumns() bool { return len(t.columns) > 0 }
 
 // A columnWarning identifies one kind of warning about a column.
 type columnWarning struct{ column, format string }
 
-// warnOnce prints a warning, unless the column has had a warning with the same format.
-func (t *declaredTable) warnOnce(column, format string, args ...any) {
+// WarnOnce prints a warning, unless the column has had a warning with the same format.
+func (t *DeclaredTable) WarnOnce(column, format string, args ...any) {
 	key := columnWarning{column, format}
 	if !t.warned[key] {
 		t.warned[key] = true
-		fmt.Fprintf(t.notes, "warning: %s\n", fmt.Sprintf(format, args...))
+		fmt.Fprintf(t.Notes, "warning: %s\n", fmt.Sprintf(format, args...))
 	}
 }
 
@@ -134,31 +134,31 @@ func (c sqlColumn) takesAsNumbers(cells *column) bool {
 }
 
 // column returns the declaration of a column. t may be nil.
-func (t *declaredTable) column(name string) sqlColumn {
+func (t *DeclaredTable) column(name string) sqlColumn {
 	if t == nil {
 		return sqlColumn{}
 	}
 	return t.columns[syntax.FoldName(name)]
 }
 
-// hasHidden reports whether the table has a generated or hidden column with this name.
-func (t *declaredTable) hasHidden(name string) bool {
+// HasHidden reports whether the table has a generated or hidden column with this name.
+func (t *DeclaredTable) HasHidden(name string) bool {
 	_, ok := t.columns[syntax.FoldName(name)]
-	return ok && !hasName(t.insertable, name)
+	return ok && !HasName(t.insertable, name)
 }
 
 var errTooManyColumns = fmt.Errorf("an SQL table cannot have more than %d columns: import the file into doc/NAME",
-	maxColumns)
+	MaxColumns)
 
 // checkColumnNames returns an error unless names are valid for the columns of one table.
 func checkColumnNames(names []string) error {
-	if len(names) > maxColumns {
+	if len(names) > MaxColumns {
 		return errTooManyColumns
 	}
 	seen := make(map[string]string, len(names))
 	for _, name := range names {
 		if strings.Contains(name, "\x00") {
-			return fmt.Errorf("the name of a column cannot have a NUL character: %s", clip(quote(name)))
+			return fmt.Errorf("the name of a column cannot have a NUL character: %s", Clip(Quote(name)))
 		}
 		if other, ok := seen[syntax.FoldName(name)]; ok {
 			return fmt.Errorf("two columns are named %s and %s, which is the same name in SQL", other, name)
@@ -168,22 +168,22 @@ func checkColumnNames(names []string) error {
 	return nil
 }
 
-// extend adds the columns that the rows in batch use and the table lacks, and returns their names. If fixed is set,
+// Extend adds the columns that the rows in batch use and the table lacks, and returns their names. If fixed is set,
 // such a column is an error instead. extend rejects the rows whose names are invalid.
-func (t *declaredTable) extend(batch []row, fixed bool) (added []string, err error) {
+func (t *DeclaredTable) Extend(batch []Row, fixed bool) (added []string, err error) {
 	var last []string
 	for i := range batch {
 		r := &batch[i]
-		names := r.columns
+		names := r.Columns
 		if names == nil {
-			for _, m := range r.members {
-				names = append(names, m.name)
+			for _, m := range r.Members {
+				names = append(names, m.Name)
 			}
 		}
-		if r.err != nil || slices.Equal(names, last) {
+		if r.Err != nil || slices.Equal(names, last) {
 			continue
 		}
-		if r.err = checkColumnNames(names); r.err != nil {
+		if r.Err = checkColumnNames(names); r.Err != nil {
 			continue
 		}
 		for _, name := range names {
@@ -191,10 +191,10 @@ func (t *declaredTable) extend(batch []row, fixed bool) (added []string, err err
 				continue
 			}
 			if fixed {
-				return nil, fmt.Errorf("line %d: the table %s has no column %s", r.line, t.name, name)
+				return nil, fmt.Errorf("line %d: the table %s has no column %s", r.Line, t.Name, name)
 			}
-			if len(t.columns) == maxColumns {
-				return nil, fmt.Errorf("line %d: %w", r.line, errTooManyColumns)
+			if len(t.columns) == MaxColumns {
+				return nil, fmt.Errorf("line %d: %w", r.Line, errTooManyColumns)
 			}
 			t.columns[syntax.FoldName(name)] = sqlColumn{}
 			added = append(added, name)
@@ -204,36 +204,36 @@ func (t *declaredTable) extend(batch []row, fixed bool) (added []string, err err
 	return added, nil
 }
 
-// parameter returns the value to bind for the member m. A value that no other SQL type would preserve, such
+// Parameter returns the value to bind for the member m. A value that no other SQL type would preserve, such
 // as an array or a very long number, is bound as text.
-func (t *declaredTable) parameter(line int, m member) jsontext.Value {
-	column, text := t.column(m.name), string(m.value)
-	switch kind := m.value.Kind(); {
-	case kind == '"', kind == 'n', kind == '{' && isBlob(m.value):
-		return m.value
+func (t *DeclaredTable) Parameter(line int, m Member) jsontext.Value {
+	column, text := t.column(m.Name), string(m.Value)
+	switch kind := m.Value.Kind(); {
+	case kind == '"', kind == 'n', kind == '{' && IsBlob(m.Value):
+		return m.Value
 	case kind == '[', kind == '{', column.columnType == typeText:
-		return quote(text)
+		return Quote(text)
 	case kind != '0', fitsSQL(text):
-		return m.value
+		return m.Value
 	case !column.converts:
-		return quote(text)
+		return Quote(text)
 	case !column.real:
-		t.warnOnce(m.name, "line %d, column %s: the declared type rounds %s: a TEXT column keeps all digits",
-			line, m.name, clip(text))
+		t.WarnOnce(m.Name, "line %d, column %s: the declared type rounds %s: a TEXT column keeps all digits",
+			line, m.Name, Clip(text))
 	}
-	return m.value
+	return m.Value
 }
 
-// checkWritten warns about the numeric columns in which the written row r has stored text.
-func (t *declaredTable) checkWritten(r *row) {
-	for _, m := range r.members {
-		if !t.column(m.name).numeric {
+// CheckWritten warns about the numeric columns in which the written row r has stored text.
+func (t *DeclaredTable) CheckWritten(r *Row) {
+	for _, m := range r.Members {
+		if !t.column(m.Name).numeric {
 			continue
 		}
-		value := t.parameter(r.line, m)
-		if value.Kind() == '"' && !numericText.MatchString(unquote(value)) {
-			t.warnOnce(m.name, "line %d, column %s: %s is stored as text in a numeric column, "+
-				"so sums and comparisons will be wrong", r.line, m.name, clip(value))
+		value := t.Parameter(r.Line, m)
+		if value.Kind() == '"' && !numericText.MatchString(Unquote(value)) {
+			t.WarnOnce(m.Name, "line %d, column %s: %s is stored as text in a numeric column, "+
+				"so sums and comparisons will be wrong", r.Line, m.Name, Clip(value))
 		}
 	}
 }

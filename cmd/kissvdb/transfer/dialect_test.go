@@ -39,25 +39,25 @@ func readAll(t *testing.T, name, content string, o Options) (got, report string,
 		t.Fatal(err)
 	}
 	var notes bytes.Buffer
-	src, err := openSource(path, nil, o, Target{Kind: KindDocuments}, &notes)
+	src, err := Open(path, nil, o, Target{Kind: KindDocuments}, &notes)
 	if err != nil {
 		return "", "", err
 	}
-	defer src.close()
-	var in rowReader
-	if err = src.prepareText(); err == nil {
-		in, err = src.rows("new", func() {})
+	defer src.Close()
+	var in Reader
+	if err = src.Prepare(); err == nil {
+		in, err = src.Rows("new", func() {})
 	}
 	for err == nil {
-		var r row
-		if r, err = in.next(); err != nil {
+		var r Row
+		if r, err = in.Next(); err != nil {
 			break
 		}
-		if r.err != nil {
-			fmt.Fprintf(&notes, "line %d: %v\n", r.line, r.err)
+		if r.Err != nil {
+			fmt.Fprintf(&notes, "line %d: %v\n", r.Line, r.Err)
 			continue
 		}
-		got += string(appendObject(nil, r.members)) + "\n"
+		got += string(AppendObject(nil, r.Members)) + "\n"
 	}
 	if err == io.EOF {
 		err = nil
@@ -91,7 +91,7 @@ func TestTableDialects(t *testing.T) {
 		{name: "CRLF", text: crlf},
 		{name: "line ends of old Macs", text: strings.ReplaceAll(strings.Replace(cleanTable, "two\nlines", "two\x01lines", 1), "\n", "\r")},
 		{name: "no line end at the end", text: strings.TrimSuffix(cleanTable, "\n")},
-		{name: "byte order mark", text: byteOrderMark + crlf},
+		{name: "byte order mark", text: ByteOrderMark + crlf},
 		{name: "UTF-16 with a mark", text: encoded(t, unicodetext.UTF16(unicodetext.LittleEndian, unicodetext.UseBOM), crlf)},
 		{name: "big-endian UTF-16 without one", text: encoded(t, unicodetext.UTF16(unicodetext.BigEndian, unicodetext.IgnoreBOM), crlf)},
 		{name: "Windows-1252", text: encoded(t, charmap.Windows1252, crlf)},
@@ -191,7 +191,7 @@ func TestEncodings(t *testing.T) {
 func TestEncodingsOfDatabases(t *testing.T) {
 	t.Parallel()
 	for name := range databaseEncodings {
-		if _, err := findEncoding(name); err != nil {
+		if _, err := FindEncoding(name); err != nil {
 			t.Error(err)
 		}
 	}
@@ -264,7 +264,7 @@ func TestRejectedLines(t *testing.T) {
 func FuzzText(f *testing.F) {
 	f.Add([]byte(cleanTable), false)
 	f.Add([]byte("sep=\n\xff\xfe"), false)
-	f.Add([]byte(byteOrderMark+semicolons(cleanTable)), false)
+	f.Add([]byte(ByteOrderMark+semicolons(cleanTable)), false)
 	f.Add([]byte(cleanRows), true)
 	f.Add([]byte("[{\"a\":1},\n{}]"), true)
 	f.Add([]byte(`{"id":{"0":1,"1":2}}`), true)
@@ -274,8 +274,8 @@ func FuzzText(f *testing.F) {
 			name = "a.json"
 		}
 		got, _, _ := readAll(t, name, string(text), Options{NewIDs: true})
-		exact, _, _ := readAll(t, name, string(text), Options{NewIDs: true, Dialect: dialectPostgres})
-		escaped, _, _ := readAll(t, name, string(text), Options{NewIDs: true, Dialect: dialectMySQL, Columns: "a,b"})
+		exact, _, _ := readAll(t, name, string(text), Options{NewIDs: true, Dialect: DialectPostgres})
+		escaped, _, _ := readAll(t, name, string(text), Options{NewIDs: true, Dialect: DialectMySQL, Columns: "a,b"})
 		got += exact + escaped
 		for d := jsontext.NewDecoder(strings.NewReader(got)); ; {
 			if _, err := d.ReadValue(); err == io.EOF {

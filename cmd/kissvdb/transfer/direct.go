@@ -19,18 +19,18 @@ import (
 // copied, is therefore committed in parts only if no transaction can hold it, and only if it does not rely on foreign
 // keys being off. Any other large script is committed in parts, because a transaction makes all other writes wait.
 
-// scriptLimits are the sizes, in bytes, that decide how a script is sent.
-type scriptLimits struct {
-	request     int64 // a smaller file is sent as one request
-	transaction int   // the most that is sent as one transaction; the nodes allow 64 MiB
-	step        int   // the size of a request within that transaction
+// Limits are the sizes, in bytes, that decide how a script is sent.
+type Limits struct {
+	Request     int64 // a smaller file is sent as one request
+	Transaction int   // the most that is sent as one transaction; the nodes allow 64 MiB
+	Step        int   // the size of a request within that transaction
 }
 
-func (l *Loader) effectiveLimits() scriptLimits {
-	return cmp.Or(l.limits, scriptLimits{request: maxScript, transaction: 60 << 20, step: batchBytes})
+func (l *Loader) effectiveLimits() Limits {
+	return cmp.Or(l.Limits, Limits{Request: MaxScript, Transaction: 60 << 20, Step: BatchBytes})
 }
 
-func (l *Loader) isSmall() bool { return l.src.size < l.effectiveLimits().request }
+func (l *Loader) isSmall() bool { return l.Input.Size < l.effectiveLimits().Request }
 
 var errUnfinished = errors.New("the script has BEGIN without COMMIT: it is cut off, or the dump has failed")
 
@@ -41,7 +41,7 @@ func (l *Loader) sendScript(ctx context.Context) error {
 		return err
 	}
 	unenforced := s.cascades.unenforced()
-	fits := s.size <= l.effectiveLimits().transaction && !l.checkpoint.resumed
+	fits := s.size <= l.effectiveLimits().Transaction && !l.Checkpoint.Resumed
 	switch {
 	case l.isSmall():
 		return l.sendAtomically(ctx, s, l.sendRequest)
@@ -53,46 +53,46 @@ func (l *Loader) sendScript(ctx context.Context) error {
 		return fmt.Errorf("line %d: the script can delete rows while foreign keys are off, but must be committed in parts, "+
 			"between which they are on: divide it into scripts of less than %d MiB, "+
 			"or pass --keep-orphans and run PRAGMA foreign_key_check afterwards",
-			unenforced, l.effectiveLimits().transaction>>20)
+			unenforced, l.effectiveLimits().Transaction>>20)
 	}
-	l.checksAtOnce = s.onDelete && s.deletesParents && s.lastRefilled > 0
-	return l.copy(ctx, &scriptParts{session: s.open(l.src), lastDeletion: s.lastDeletion})
+	l.ChecksAtOnce = s.onDelete && s.deletesParents && s.lastRefilled > 0
+	return l.Copy(ctx, &scriptParts{session: s.open(l.Input), lastDeletion: s.lastDeletion})
 }
 
 // A sender runs a pragma, unless that is empty, and then a script, all or nothing. If the cluster refuses a statement,
 // the Operation of the error is its index in the script.
-type sender func(ctx context.Context, pragma string, script rowReader) error
+type sender func(ctx context.Context, pragma string, script Reader) error
 
 // sendAtomically runs the script. If that violates a foreign key, it tries again with a check at the end, because the
 // sqlite3 shell accepts rows in any order.
 func (l *Loader) sendAtomically(ctx context.Context, s *survey, send sender) error {
-	err := send(ctx, "", s.open(l.src))
+	err := send(ctx, "", s.open(l.Input))
 	refused, ok := errors.AsType[*client.Error](err)
-	if !ok || !concernsForeignKey(err) {
+	if !ok || !ConcernsForeignKey(err) {
 		return err
 	}
-	pragma := deferKeys
+	pragma := DeferKeys
 	if s.onDelete && max(refused.Operation, 0) < s.lastRefilled {
 		// A deferred check would let a deletion cascade, and would be satisfied once the parents are back.
-		pragma = checkKeysLast
+		pragma = CheckKeysLast
 	}
-	if again := send(ctx, pragma, s.open(l.src)); !errors.Is(again, client.ErrSQLite) || wasAborted(again) {
+	if again := send(ctx, pragma, s.open(l.Input)); !errors.Is(again, client.ErrSQLite) || WasAborted(again) {
 		return again
 	}
 	return err
 }
 
 // eachStatement calls do for the statements of a script, up to the first error.
-func eachStatement(script rowReader, do func(row) error) error {
+func eachStatement(script Reader, do func(Row) error) error {
 	for {
-		r, err := script.next()
+		r, err := script.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
 			return err
-		case r.err != nil:
-			return fmt.Errorf("line %d: %w", r.line, r.err)
+		case r.Err != nil:
+			return fmt.Errorf("line %d: %w", r.Line, r.Err)
 		}
 		if err := do(r); err != nil {
 			return err
@@ -101,13 +101,13 @@ func eachStatement(script rowReader, do func(row) error) error {
 }
 
 // sendRequest is the sender that uses one request.
-func (l *Loader) sendRequest(ctx context.Context, pragma string, script rowReader) error {
+func (l *Loader) sendRequest(ctx context.Context, pragma string, script Reader) error {
 	var text strings.Builder
 	if pragma != "" {
 		text.WriteString(pragma + ";\n")
 	}
-	err := eachStatement(script, func(r row) error {
-		text.WriteString(r.stmt.sql + ";\n")
+	err := eachStatement(script, func(r Row) error {
+		text.WriteString(r.Statement.SQL + ";\n")
 		return nil
 	})
 	if err != nil {
@@ -117,30 +117,30 @@ func (l *Loader) sendRequest(ctx context.Context, pragma string, script rowReade
 		return err
 	}
 	if pragma != "" {
-		l.checkpoint.Written--
+		l.Checkpoint.Written--
 	}
 	return nil
 }
 
 // sendTransaction is the sender that uses a transaction of several requests.
-func (l *Loader) sendTransaction(ctx context.Context, pragma string, script rowReader) error {
+func (l *Loader) sendTransaction(ctx context.Context, pragma string, script Reader) error {
 	if l.KeepOrphans {
-		pragma = uncheckedKeys
+		pragma = UncheckedKeys
 	}
 	steps := &scriptSteps{Loader: l}
 	options := client.SQLTxOptions{KeepAlive: true, Timeout: 15 * time.Second}
-	err := withMaxTimeout(l.Client).Transact(ctx, options, func(tx *client.SQLTx) error {
+	err := WithMaxTimeout(l.Client).Transact(ctx, options, func(tx *client.SQLTx) error {
 		steps.tx = tx
-		if _, err := tx.Script(ctx, cmp.Or(pragma, noOperation), nil); err != nil {
+		if _, err := tx.Script(ctx, cmp.Or(pragma, NoOperation), nil); err != nil {
 			return err
 		}
-		if err := eachStatement(script, func(r row) error { return steps.add(ctx, r) }); err != nil {
+		if err := eachStatement(script, func(r Row) error { return steps.add(ctx, r) }); err != nil {
 			return err
 		}
 		return steps.send(ctx, steps.pending)
 	})
 	if err == nil {
-		l.checkpoint.Written = steps.sent
+		l.Checkpoint.Written = steps.sent
 	}
 	return err
 }
@@ -149,38 +149,38 @@ func (l *Loader) sendTransaction(ctx context.Context, pragma string, script rowR
 type scriptSteps struct {
 	*Loader
 	tx      *client.SQLTx
-	pending []row
+	pending []Row
 	bytes   int // the size of the pending statements
 	sent    int // the number of statements that have run
 }
 
-func (s *scriptSteps) add(ctx context.Context, r row) error {
-	if s.bytes >= s.effectiveLimits().step {
+func (s *scriptSteps) add(ctx context.Context, r Row) error {
+	if s.bytes >= s.effectiveLimits().Step {
 		if err := s.send(ctx, s.pending); err != nil {
 			return err
 		}
 		s.pending, s.bytes = s.pending[:0], 0
 	}
-	if isDumpWrapper(r.stmt.sql) && (s.KeepOrphans || verbOf(r.stmt.sql) != syntax.VerbSetForeignKeys) {
-		r.stmt.sql = noOperation
+	if isDumpWrapper(r.Statement.SQL) && (s.KeepOrphans || verbOf(r.Statement.SQL) != syntax.VerbSetForeignKeys) {
+		r.Statement.SQL = NoOperation
 	}
 	s.pending = append(s.pending, r)
-	s.bytes += r.size()
+	s.bytes += r.Size()
 	return nil
 }
 
 // send runs statements in one request, or in several if the node finds that too large.
-func (s *scriptSteps) send(ctx context.Context, rows []row) error {
+func (s *scriptSteps) send(ctx context.Context, rows []Row) error {
 	var text strings.Builder
 	for _, r := range rows {
-		text.WriteString(r.stmt.sql + ";\n")
+		text.WriteString(r.Statement.SQL + ";\n")
 	}
 	_, err := s.tx.Script(ctx, text.String(), nil)
 	var refused *client.Error
 	switch {
 	case err == nil:
 		s.sent += len(rows)
-		s.bar.show(s.src.read, s.sent)
+		s.Bar.Show(s.Input.BytesRead, s.sent)
 	case !errors.As(err, &refused):
 	case refused.Code == client.ErrPayloadTooLarge && len(rows) > 1:
 		if err := s.send(ctx, rows[:len(rows)/2]); err != nil {
@@ -190,7 +190,7 @@ func (s *scriptSteps) send(ctx context.Context, rows []row) error {
 	case len(rows) == 1 || refused.Operation >= 0 && refused.Operation < len(rows):
 		i := min(max(refused.Operation, 0), len(rows)-1)
 		reason := strings.TrimPrefix(refused.Message, fmt.Sprintf("statement %d, ", i+1))
-		refused.Message = fmt.Sprintf("line %d, %s", rows[i].line, reason)
+		refused.Message = fmt.Sprintf("line %d, %s", rows[i].Line, reason)
 		refused.Operation = s.sent + i
 	}
 	return err
@@ -204,22 +204,22 @@ type scriptParts struct {
 	lastDeletion int // see survey
 }
 
-func (p *scriptParts) next() (row, error) {
+func (p *scriptParts) Next() (Row, error) {
 	for {
-		r, err := p.session.script.next()
+		r, err := p.session.script.Next()
 		if err != nil {
 			return r, err
 		}
 		p.position++
-		if !p.session.follow(r.stmt.sql) || isDumpWrapper(r.stmt.sql) || hasNoEffect(r.stmt.sql) {
+		if !p.session.follow(r.Statement.SQL) || isDumpWrapper(r.Statement.SQL) || hasNoEffect(r.Statement.SQL) {
 			continue
 		}
-		if !utf8.ValidString(r.stmt.sql) {
-			r.err = errNotUTF8
+		if !utf8.ValidString(r.Statement.SQL) {
+			r.Err = ErrNotUTF8
 		}
-		r.stmt.beforeDeletion = p.position < p.lastDeletion
-		if r.err != nil && r.required() {
-			return r, fmt.Errorf("line %d: %w", r.line, r.err)
+		r.Statement.BeforeDeletion = p.position < p.lastDeletion
+		if r.Err != nil && r.Required() {
+			return r, fmt.Errorf("line %d: %w", r.Line, r.Err)
 		}
 		return r, nil
 	}

@@ -40,10 +40,10 @@ func rebuildOf(table, constraint string) string {
 }
 
 // populatedRows returns the rows and the references in the tables of populated.
-func populatedRows(t *testing.T, db database) (all []string) {
+func populatedRows(t *testing.T, db DB) (all []string) {
 	t.Helper()
 	for _, table := range []string{"a", "p", "cascades", "nulls"} {
-		rows, err := queryTexts(t.Context(), db, fmt.Sprintf(
+		rows, err := QueryTexts(t.Context(), db, fmt.Sprintf(
 			"SELECT '%s' || id FROM %[1]s UNION SELECT '%[1]s' || id || '>' || up FROM %[1]s WHERE up", table))
 		if err != nil {
 			t.Fatal(err)
@@ -56,21 +56,21 @@ func populatedRows(t *testing.T, db database) (all []string) {
 // keptBySQLite returns what is left after SQLite, with foreign keys on, has run a script up to its first error.
 func keptBySQLite(t *testing.T, setup, script string) []string {
 	t.Helper()
-	twin, err := openSQLite("twin", "memory")
+	twin, err := OpenFile("twin", "memory")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer twin.close()
-	if err := twin.exec(keysOn + setup); err != nil {
+	defer twin.Close()
+	if err := twin.Exec(keysOn + setup); err != nil {
 		t.Fatal(err)
 	}
-	t.Log("SQLite:", errors.Join(twin.exec(script), twin.exec("ROLLBACK")))
+	t.Log("SQLite:", errors.Join(twin.Exec(script), twin.Exec("ROLLBACK")))
 	return populatedRows(t, twin)
 }
 
 func expectKept(t *testing.T, c *client.Client, want []string) {
 	t.Helper()
-	got := populatedRows(t, cluster{client: c})
+	got := populatedRows(t, Cluster{Client: c})
 	if slices.ContainsFunc(want, func(row string) bool { return !slices.Contains(got, row) }) {
 		t.Errorf("the cluster has %v, but SQLite keeps %v", got, want)
 	}
@@ -78,20 +78,20 @@ func expectKept(t *testing.T, c *client.Client, want []string) {
 
 var (
 	// inSteps divides a transaction between any two statements.
-	inSteps = scriptLimits{request: 1, transaction: maxScript, step: 1}
+	inSteps = Limits{Request: 1, Transaction: MaxScript, Step: 1}
 	// noTransaction leaves no room for a transaction.
-	noTransaction = scriptLimits{request: 1}
+	noTransaction = Limits{Request: 1}
 )
 
 // TestRebuildsKeepRows checks that a script loses no row that it keeps in SQLite, however it is divided.
 func TestRebuildsKeepRows(t *testing.T) {
 	t.Parallel()
-	const defers, tooLarge, violation = deferKeys + ";", "committed in parts", "FOREIGN KEY"
+	const defers, tooLarge, violation = DeferKeys + ";", "committed in parts", "FOREIGN KEY"
 	a, p := rebuildOf("a", ""), rebuildOf("p", "")
 	c := startSQL(t)
 	for _, tt := range []struct{ name, setup, script, failure, failureInParts string }{
 		{"Drizzle", "", keysOff + a + keysOn + p, "", tooLarge},
-		{"Prisma", blocksDeletion, defers + keysOff + a + p + keysOn + noOperation, "", tooLarge},
+		{"Prisma", blocksDeletion, defers + keysOff + a + p + keysOn + NoOperation, "", tooLarge},
 		{"no pragma", "", p, "", ""},
 		{"deferred", "", "BEGIN;" + defers + p + "COMMIT;", "", ""},
 		{"transaction", "", keysOff + "BEGIN;" + a + p + "PRAGMA foreign_key_check; COMMIT;" + keysOn, "", tooLarge},
@@ -114,7 +114,7 @@ func TestRebuildsKeepRows(t *testing.T) {
 		{"cut off", "", "BEGIN; DROP TABLE p;", "COMMIT", "COMMIT"},
 		{"rolled back", "", "BEGIN; DROP TABLE p; ROLLBACK;", "COMMIT", "COMMIT"},
 	} {
-		for way, limits := range map[string]scriptLimits{"request": {}, "steps": inSteps, "parts": noTransaction} {
+		for way, limits := range map[string]Limits{"request": {}, "steps": inSteps, "parts": noTransaction} {
 			t.Run(tt.name+"/"+way, func(t *testing.T) {
 				dropAll(t, c)
 				mustRun(t, c, populated+tt.setup)
@@ -156,7 +156,7 @@ func TestDumpsInParts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dropAll(t, c)
 			mustRun(t, c, populated+tt.setup)
-			want := populatedRows(t, cluster{client: c})
+			want := populatedRows(t, Cluster{Client: c})
 			if tt.failure == "" {
 				want = keptBySQLite(t, populated+tt.setup, keysOff+tt.script)
 			}
@@ -173,7 +173,7 @@ func TestDumpsInParts(t *testing.T) {
 func TestTransactionOnlyIfNeeded(t *testing.T) {
 	t.Parallel()
 	const refresh, fresh = "DELETE FROM t; INSERT INTO t VALUES (1);", "CREATE TABLE t (a); INSERT INTO t VALUES (1);"
-	filler := strings.Repeat("INSERT INTO filler VALUES (1);", batchRows)
+	filler := strings.Repeat("INSERT INTO filler VALUES (1);", BatchRows)
 	c := startSQL(t)
 	for _, tt := range []struct {
 		name, setup, script string
@@ -208,8 +208,8 @@ func TestLongRebuild(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
 	mustRun(t, c, populated+"CREATE TABLE filler (a);")
-	want := populatedRows(t, cluster{client: c})
-	filler := strings.Repeat("INSERT INTO filler VALUES (length('"+strings.Repeat("x", maxScript/100)+"'));\n", 100)
+	want := populatedRows(t, Cluster{Client: c})
+	filler := strings.Repeat("INSERT INTO filler VALUES (length('"+strings.Repeat("x", MaxScript/100)+"'));\n", 100)
 	for _, tt := range [][3]string{{"NOT NULL", "line 104, INSERT INTO fresh", "[0]"}, {"", "", "[100]"}} {
 		if _, report := importText(t, c, "sql", "a.sql", keysOff+filler+rebuildOf("p", tt[0]), Import{}); !mentions(report, tt[1]) {
 			t.Errorf("the report is %q, want %q", report, tt[1])
@@ -234,9 +234,9 @@ func TestInterruptedRebuild(t *testing.T) {
 	nodes := startSQLCluster(t)
 	c := nodes.Client()
 	mustRun(t, c, populated)
-	want := populatedRows(t, cluster{client: c})
+	want := populatedRows(t, Cluster{Client: c})
 	// After the filler, a full batch would end between DROP TABLE and RENAME.
-	filler := strings.Repeat("UPDATE p SET up = up;", batchRows-4)
+	filler := strings.Repeat("UPDATE p SET up = up;", BatchRows-4)
 	for script, im := range map[string]Import{
 		keysOff + rebuildOf("p", ""):          {limits: inSteps},
 		keysOff + filler + rebuildOf("p", ""): {limits: noTransaction, KeepOrphans: true},

@@ -9,20 +9,20 @@ import (
 	"slices"
 )
 
-// dumpCluster returns the statements that recreate objects, which readSchema has returned for the same names in only. It
+// OfCluster returns the statements that recreate objects, which readSchema has returned for the same names in only. It
 // calls split() if it needs several queries to read the rows, in which case the rows might not come from a
 // single snapshot.
-func dumpCluster(
-	ctx context.Context, c cluster, objects []schemaObject, split func(), only ...string,
-) iter.Seq2[dumpStatement, error] {
+func OfCluster(
+	ctx context.Context, c Cluster, objects []Object, split func(), only ...string,
+) iter.Seq2[Statement, error] {
 	if err := addRowids(ctx, c, objects, only == nil); err != nil {
-		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
+		return func(yield func(Statement, error) bool) { yield(Statement{}, err) }
 	}
-	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
-		return inserts(func(yield func(tableRow, error) bool) {
-			for r, err := range omitImpliedRowids(c.rowsInParts(ctx, tables, split)) {
+	all := dumpSchema(objects, func(tables []*Table) iter.Seq2[Statement, error] {
+		return inserts(func(yield func(TableRow, error) bool) {
+			for r, err := range omitImpliedRowids(c.RowsInParts(ctx, tables, split)) {
 				other := err == nil && only != nil &&
-					r.table.name == sequenceTable && !hasName(only, unquote(r.values[0]))
+					r.Table.Name == SequenceTable && !HasName(only, Unquote(r.Values[0]))
 				if !other && !yield(r, err) {
 					return
 				}
@@ -39,27 +39,27 @@ func dumpCluster(
 // INSERT statements from the callback. Triggers are created after the INSERTs, so that the INSERTs do not
 // fire them.
 func dumpSchema(
-	objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error],
-) iter.Seq2[dumpStatement, error] {
-	var tables []*schemaTable
-	var before, settings, after, late, rebuilds []dumpStatement
+	objects []Object, data func([]*Table) iter.Seq2[Statement, error],
+) iter.Seq2[Statement, error] {
+	var tables []*Table
+	var before, settings, after, late, rebuilds []Statement
 	for _, obj := range objects {
-		create := dumpStatement{sql: obj.sql}
+		create := Statement{SQL: obj.SQL}
 		switch {
-		case obj.sql == "", obj.name == sequenceTable:
-		case obj.table == nil:
+		case obj.SQL == "", obj.Name == SequenceTable:
+		case obj.Table == nil:
 			after = append(after, create)
-		case !obj.hasRows() && obj.shadowsAny(objects):
+		case !obj.HasRows() && obj.ShadowsAny(objects):
 			late = append(late, create)
-			late = append(late, obj.table.fullText.settings...)
+			late = append(late, obj.Table.FullText.Settings...)
 		default:
 			before = append(before, create)
-			settings = append(settings, obj.table.fullText.settings...)
+			settings = append(settings, obj.Table.FullText.Settings...)
 		}
-		if obj.hasRows() {
-			tables = append(tables, obj.table)
-		} else if obj.table != nil && obj.table.fullText.rebuilds {
-			rebuilds = append(rebuilds, dumpStatement{sql: rebuild(obj.name)})
+		if obj.HasRows() {
+			tables = append(tables, obj.Table)
+		} else if obj.Table != nil && obj.Table.FullText.Rebuilds {
+			rebuilds = append(rebuilds, Statement{SQL: Rebuild(obj.Name)})
 		}
 	}
 	// Full-text indexes are rebuilt last, because their content may come from a view.
@@ -67,15 +67,15 @@ func dumpSchema(
 }
 
 // dumpVersions returns the statements that set user_version and application_id.
-func dumpVersions(ctx context.Context, db database) iter.Seq2[dumpStatement, error] {
-	return func(yield func(dumpStatement, error) bool) {
+func dumpVersions(ctx context.Context, db DB) iter.Seq2[Statement, error] {
+	return func(yield func(Statement, error) bool) {
 		for _, pragma := range []string{"user_version", "application_id"} {
-			for r, err := range db.query(ctx, "PRAGMA "+pragma) {
+			for r, err := range db.Query(ctx, "PRAGMA "+pragma) {
 				if err != nil {
-					yield(dumpStatement{}, err)
+					yield(Statement{}, err)
 					return
 				}
-				if string(r[0]) != "0" && !yield(dumpStatement{sql: "PRAGMA " + pragma + "=" + string(r[0])}, nil) {
+				if string(r[0]) != "0" && !yield(Statement{SQL: "PRAGMA " + pragma + "=" + string(r[0])}, nil) {
 					return
 				}
 			}
@@ -84,28 +84,28 @@ func dumpVersions(ctx context.Context, db database) iter.Seq2[dumpStatement, err
 }
 
 // inserts returns an INSERT for each row.
-func inserts(rows iter.Seq2[tableRow, error]) iter.Seq2[dumpStatement, error] {
-	return func(yield func(dumpStatement, error) bool) {
+func inserts(rows iter.Seq2[TableRow, error]) iter.Seq2[Statement, error] {
+	return func(yield func(Statement, error) bool) {
 		for r, err := range rows {
 			if err != nil {
-				yield(dumpStatement{}, err)
+				yield(Statement{}, err)
 				return
 			}
-			if r.table.name == sequenceTable {
-				reset := "DELETE FROM sqlite_sequence WHERE name = " + literal(r.values[0])
-				if !yield(dumpStatement{sql: reset}, nil) {
+			if r.Table.Name == SequenceTable {
+				reset := "DELETE FROM sqlite_sequence WHERE name = " + Literal(r.Values[0])
+				if !yield(Statement{SQL: reset}, nil) {
 					return
 				}
 			}
-			if !yield(dumpStatement{sql: r.table.insert(), values: r.values}, nil) {
+			if !yield(Statement{SQL: r.Table.Insert(), Values: r.Values}, nil) {
 				return
 			}
 		}
 	}
 }
 
-func sequence(stmts []dumpStatement) iter.Seq2[dumpStatement, error] {
-	return func(yield func(dumpStatement, error) bool) {
+func sequence(stmts []Statement) iter.Seq2[Statement, error] {
+	return func(yield func(Statement, error) bool) {
 		for _, c := range stmts {
 			if !yield(c, nil) {
 				return
@@ -115,8 +115,8 @@ func sequence(stmts []dumpStatement) iter.Seq2[dumpStatement, error] {
 }
 
 // concat yields the statements of all parts, up to the first error.
-func concat(parts ...iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, error] {
-	return func(yield func(dumpStatement, error) bool) {
+func concat(parts ...iter.Seq2[Statement, error]) iter.Seq2[Statement, error] {
+	return func(yield func(Statement, error) bool) {
 		for _, part := range parts {
 			for c, err := range part {
 				if !yield(c, err) || err != nil {
@@ -127,16 +127,16 @@ func concat(parts ...iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, e
 	}
 }
 
-// encodeSQL writes a dump as text.
-func encodeSQL(to io.Writer, stmts iter.Seq2[dumpStatement, error]) error {
-	out := bufio.NewWriterSize(to, headBytes)
+// WriteScript writes a dump as text.
+func WriteScript(to io.Writer, stmts iter.Seq2[Statement, error]) error {
+	out := bufio.NewWriterSize(to, HeadBytes)
 	// A write error is reported by a later write or by Flush.
 	_, _ = out.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
 	for c, err := range stmts {
 		if err != nil {
 			return err
 		}
-		if _, err := out.WriteString(c.text() + ";\n"); err != nil {
+		if _, err := out.WriteString(c.Text() + ";\n"); err != nil {
 			return err
 		}
 	}
@@ -144,24 +144,24 @@ func encodeSQL(to io.Writer, stmts iter.Seq2[dumpStatement, error]) error {
 	return out.Flush()
 }
 
-// encodeSQLite runs a dump in an empty SQLite file.
-func encodeSQLite(path string, stmts iter.Seq2[dumpStatement, error]) (err error) {
-	f, err := openSQLite(path, "rw")
+// WriteFile runs a dump in an empty SQLite file.
+func WriteFile(path string, stmts iter.Seq2[Statement, error]) (err error) {
+	f, err := OpenFile(path, "rw")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	const begin = "PRAGMA foreign_keys=OFF; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; BEGIN"
-	if err := f.conn.Exec(begin); err != nil {
+	if err := f.Conn.Exec(begin); err != nil {
 		return err
 	}
 	for c, err := range stmts {
 		if err == nil {
-			err = f.conn.Exec(c.text())
+			err = f.Conn.Exec(c.Text())
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return f.conn.Exec("COMMIT")
+	return f.Conn.Exec("COMMIT")
 }

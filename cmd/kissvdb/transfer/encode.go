@@ -15,7 +15,7 @@ import (
 
 // An Encoder writes rows in a format that Open reads back.
 type Encoder struct {
-	Format format
+	Format Format
 	table  tableWriter // used only for CSV and TSV
 }
 
@@ -23,16 +23,16 @@ type Encoder struct {
 // Dialect and Plain. The only Dialect is "postgres", which implies Plain.
 func NewEncoder(path string, o Options, target Target) (*Encoder, error) {
 	f, err := outputFormat(path, o, target.Kind)
-	if err == nil && (target.Kind != KindTable || !f.isDump()) {
+	if err == nil && (target.Kind != KindTable || !f.IsDump()) {
 		err = checkFormat(f, target.Kind)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if path == "-" && (f == formatNPY || f == formatSQLite) {
+	if path == "-" && (f == NPY || f == SQLite) {
 		return nil, usage.Invalid("--format", string(f)+" needs a file: name it with -o")
 	}
-	e := &Encoder{f, tableWriter{delimiter: ",", plain: o.Plain, postgres: o.Dialect == dialectPostgres, sql: target.Table}}
+	e := &Encoder{f, tableWriter{delimiter: ",", plain: o.Plain, postgres: o.Dialect == DialectPostgres, sql: target.Table}}
 	if ids := target.Kind.ids(); ids != nil {
 		e.table.idName = ids[0]
 	}
@@ -41,27 +41,27 @@ func NewEncoder(path string, o Options, target Target) (*Encoder, error) {
 
 // outputFormat returns the format of a file to write. A dialect implies CSV for standard output, and for a name that promises
 // no other content, as .gz or .xlsx would.
-func outputFormat(path string, o Options, kind Kind) (format, error) {
+func outputFormat(path string, o Options, kind Kind) (Format, error) {
 	f, err := findFormat(o.Format, path, kind)
 	extension := strings.ToLower(filepath.Ext(path))
 	switch {
 	case o.Dialect == "":
-	case o.Dialect != dialectPostgres:
-		return "", usage.Invalidf("--dialect", "must be %s for an export, not %q", dialectPostgres, o.Dialect)
+	case o.Dialect != DialectPostgres:
+		return "", usage.Invalidf("--dialect", "must be %s for an export, not %q", DialectPostgres, o.Dialect)
 	case o.Format == "" && (extension == "" || extension == ".txt"):
-		return findFormat(string(formatCSV), path, kind)
-	case err == nil && f != formatCSV && f != formatTSV:
+		return findFormat(string(CSV), path, kind)
+	case err == nil && f != CSV && f != TSV:
 		return "", usage.Invalid("--dialect", "is for csv and tsv, but the --format is "+string(f))
 	}
 	return f, err
 }
 
 // Encode writes rows. The format must be JSON Lines, JSON, CSV or TSV.
-func (e *Encoder) Encode(to io.Writer, rows iter.Seq2[row, error]) error {
-	data := func(yield func(row, error) bool) {
+func (e *Encoder) Encode(to io.Writer, rows iter.Seq2[Row, error]) error {
+	data := func(yield func(Row, error) bool) {
 		for r, err := range rows {
-			if r.vector != nil {
-				r.members = slices.Insert(r.members, 1, vectorMember(r.vector))
+			if r.Vector != nil {
+				r.Members = slices.Insert(r.Members, 1, vectorMember(r.Vector))
 			}
 			if !yield(r, err) {
 				return
@@ -71,12 +71,12 @@ func (e *Encoder) Encode(to io.Writer, rows iter.Seq2[row, error]) error {
 	out := bufio.NewWriterSize(to, 64<<10)
 	var err error
 	switch e.Format {
-	case formatTSV:
+	case TSV:
 		e.table.delimiter = "\t"
 		err = e.table.encode(out, data)
-	case formatCSV:
+	case CSV:
 		err = e.table.encode(out, data)
-	case formatJSON:
+	case JSON:
 		err = encodeJSON(out, "[\n", ",\n", "\n]\n", data)
 	default:
 		err = encodeJSON(out, "", "\n", "\n", data)
@@ -86,7 +86,7 @@ func (e *Encoder) Encode(to io.Writer, rows iter.Seq2[row, error]) error {
 
 // encodeJSON writes each row as a JSON object. The three string arguments are the text to write before the
 // first object, between two objects, and after the last object.
-func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2[row, error]) error {
+func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2[Row, error]) error {
 	var object []byte
 	for r, err := range data {
 		if err != nil {
@@ -97,7 +97,7 @@ func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2
 		} else {
 			_, _ = out.WriteString(between)
 		}
-		object = appendObject(object[:0], r.members)
+		object = AppendObject(object[:0], r.Members)
 		if _, err := out.Write(object); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2
 }
 
 // vectorMember encodes vector as the JSON member "vector".
-func vectorMember(vector []float32) member {
+func vectorMember(vector []float32) Member {
 	text := []byte{'['}
 	for i, x := range vector {
 		if i > 0 {
@@ -121,5 +121,5 @@ func vectorMember(vector []float32) member {
 		}
 		text = strconv.AppendFloat(text, float64(x), 'g', -1, 32)
 	}
-	return newMember("vector", append(text, ']'))
+	return NewMember("vector", append(text, ']'))
 }

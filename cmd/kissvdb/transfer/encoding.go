@@ -24,8 +24,8 @@ var databaseEncodings = map[string]string{
 	"euc_kr": "euc-kr", "euckr": "euc-kr", "uhc": "euc-kr", "euc_cn": "gbk",
 }
 
-// findEncoding returns the encoding that a value of --encoding names, or nil for UTF-8.
-func findEncoding(name string) (encoding.Encoding, error) {
+// FindEncoding returns the encoding that a value of --encoding names, or nil for UTF-8.
+func FindEncoding(name string) (encoding.Encoding, error) {
 	if standard, ok := databaseEncodings[strings.ToLower(name)]; ok {
 		name = standard
 	}

@@ -14,8 +14,8 @@ import (
 
 // Values of --dialect.
 const (
-	dialectPostgres = "postgres" // the output of COPY ... CSV HEADER
-	dialectMySQL    = "mysql"    // the output of SELECT ... INTO OUTFILE, and COPY's text format
+	DialectPostgres = "postgres" // the output of COPY ... CSV HEADER
+	DialectMySQL    = "mysql"    // the output of SELECT ... INTO OUTFILE, and COPY's text format
 )
 
 // An exactTable reads a file that a database has written. Unlike a table, it detects nothing about the syntax:
@@ -115,9 +115,9 @@ func (t *exactTable) declareColumns() {
 	meta := -1
 	switch t.kind {
 	case KindDocuments:
-		t.whole = findColumn(t.names, wholeMember)
+		t.whole = FindColumn(t.names, WholeMember)
 	case KindVectors:
-		meta = findColumn(t.names, metaNames...)
+		meta = FindColumn(t.names, MetaNames...)
 	}
 	t.columns = make([]exactColumn, len(t.names))
 	for i, name := range t.names {
@@ -125,7 +125,7 @@ func (t *exactTable) declareColumns() {
 			given: t.types.of(name), declared: t.sql.column(name),
 			holdsObjects: i == meta || i == t.whole, escapes: t.dialect.escapes,
 		}
-		t.template = append(t.template, newMember(name, nil))
+		t.template = append(t.template, NewMember(name, nil))
 	}
 }
 
@@ -163,41 +163,41 @@ func (t *exactTable) content(c cell) (text string, ok bool) {
 	return c.raw, c.quoted || c.raw != t.null
 }
 
-func (t *exactTable) next() (row, error) {
+func (t *exactTable) Next() (Row, error) {
 	rec, err := t.in.read()
 	// An empty line is a row only in a table of one column.
 	for err == nil && len(t.names) > 1 && len(rec.cells) == 1 && rec.blank() {
 		rec, err = t.in.read()
 	}
 	if err != nil || rec.err != nil {
-		return row{line: rec.line, err: rec.err}, err
+		return Row{Line: rec.line, Err: rec.err}, err
 	}
 	if rec.count() != len(t.names) {
-		return row{line: rec.line, err: t.widthError(rec)}, nil
+		return Row{Line: rec.line, Err: t.widthError(rec)}, nil
 	}
-	r := row{line: rec.line, members: slices.Clone(t.template), columns: t.names}
+	r := Row{Line: rec.line, Members: slices.Clone(t.template), Columns: t.names}
 	for i, c := range rec.cells {
 		var value jsontext.Value
 		if text, ok := t.content(c); ok {
 			if value, err = t.columns[i].value(text); err != nil {
-				r.err = fmt.Errorf("column %s: %w", t.names[i], err)
+				r.Err = fmt.Errorf("column %s: %w", t.names[i], err)
 			}
 		}
 		if value == nil {
 			value = jsontext.Value("null")
 		}
-		r.members[i].value = value
+		r.Members[i].Value = value
 	}
 	if t.whole >= 0 {
-		r.members = wholeOrFields(r.members, t.whole)
+		r.Members = wholeOrFields(r.Members, t.whole)
 	}
 	return r, nil
 }
 
 // wholeOrFields removes the members that a document does not use. A row has either a whole document, in the member
 // with the given index, or the fields of a document, and has NULL in the other columns.
-func wholeOrFields(members []member, whole int) []member {
-	isNull := func(m member) bool { return m.value.Kind() == 'n' }
+func wholeOrFields(members []Member, whole int) []Member {
+	isNull := func(m Member) bool { return m.Value.Kind() == 'n' }
 	if isNull(members[whole]) {
 		return slices.Delete(members, whole, whole+1)
 	}

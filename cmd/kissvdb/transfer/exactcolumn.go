@@ -94,7 +94,7 @@ func (t *exactTable) chooseConversion(i int) error {
 	switch {
 	case c.escapes && c.notUTF8.found():
 		return fmt.Errorf("line %d, column %s: %w; bytes need an SQL column that is declared as BLOB",
-			c.notUTF8.line, name, errNotUTF8)
+			c.notUTF8.line, name, ErrNotUTF8)
 	case c.escapes && c.holdsBytes():
 		return t.checkBytes(c, name)
 	case c.given != "", !c.declared.untyped():
@@ -103,13 +103,13 @@ func (t *exactTable) chooseConversion(i int) error {
 	case c.holdsObjects:
 		if at := c.notNested; at.found() {
 			fmt.Fprintf(t.notes, "warning: line %d, column %s: %s is not a JSON object, so it is read as text, "+
-				"in which filters find no fields\n", at.line, name, clip(quote(at.cell)))
+				"in which filters find no fields\n", at.line, name, Clip(Quote(at.cell)))
 		}
 	default:
 		t.reportText(c, name)
 	}
 	if t.sql != nil {
-		t.sql.newTypes[name] = c.summary.sqlType(c.how)
+		t.sql.NewTypes[name] = c.summary.sqlType(c.how)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (t *exactTable) reportText(c *exactColumn, name string) {
 
 // isVector reports whether the destination reads text as a vector.
 func (t *exactTable) isVector(text string) bool {
-	return t.kind == KindVectors && looksLikeVector(quote(text))
+	return t.kind == KindVectors && LooksLikeVector(Quote(text))
 }
 
 // chooseForNumbers returns and reports the kind of an undeclared column in which every value is a number. The column
@@ -142,7 +142,7 @@ func (t *exactTable) isVector(text string) bool {
 func (t *exactTable) chooseForNumbers(c *exactColumn, name string) columnType {
 	warn := func(at cellRef, reason string) {
 		fmt.Fprintf(t.notes, "warning: line %d, column %s: the numbers are read as text, which compares and sorts "+
-			"differently, because %s %s\n", at.line, name, clip(at.cell), reason)
+			"differently, because %s %s\n", at.line, name, Clip(at.cell), reason)
 	}
 	switch numbers := &c.summary.notations[decimalPoint]; {
 	case c.notFinite.found():
@@ -169,7 +169,7 @@ func (t *exactTable) checkBytes(c *exactColumn, name string) error {
 			c.notASCII.line, name)
 	case c.hex.found() && c.notHex.found():
 		fmt.Fprintf(t.notes, "warning: line %d, column %s: %s is stored as it is written, "+
-			"because the value in line %d is not hexadecimal\n", c.hex.line, name, clip(c.hex.cell), c.notHex.line)
+			"because the value in line %d is not hexadecimal\n", c.hex.line, name, Clip(c.hex.cell), c.notHex.line)
 	case c.hex.found():
 		fmt.Fprintf(t.notes, "Column %s is read as hexadecimal bytes, as PostgreSQL writes them.\n", name)
 	}
@@ -180,7 +180,7 @@ func (t *exactTable) checkBytes(c *exactColumn, name string) error {
 func (c *exactColumn) value(text string) (jsontext.Value, error) {
 	switch kind := c.how.columnType; {
 	case kind != typeText && text == "", kind == typeNumber && missing[text]:
-		return nil, fmt.Errorf("%s is not of the kind %s", quote(text), kind)
+		return nil, fmt.Errorf("%s is not of the kind %s", Quote(text), kind)
 	case c.given != "":
 	case c.holdsObjects && (isNested(text) || text == "null"):
 		return jsontext.Value(text), nil
@@ -198,11 +198,11 @@ func (c *exactColumn) value(text string) (jsontext.Value, error) {
 
 func (c *exactColumn) bytes(text string) (jsontext.Value, error) {
 	if c.escapes && c.notHex.found() {
-		return quoteBlob([]byte(text)), nil
+		return QuoteBlob([]byte(text)), nil
 	}
 	blob, ok := parseBytea(text)
 	if !ok {
-		return nil, fmt.Errorf(`%s is not bytes such as \x00ff: export it with bytea_output = hex`, clip(quote(text)))
+		return nil, fmt.Errorf(`%s is not bytes such as \x00ff: export it with bytea_output = hex`, Clip(Quote(text)))
 	}
-	return quoteBlob(blob), nil
+	return QuoteBlob(blob), nil
 }

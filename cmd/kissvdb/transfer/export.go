@@ -35,13 +35,13 @@ type Export struct {
 
 // Run exports the data and returns the number of rows. After an *sqldb.IncompleteError, the file has all other data.
 func (ex *Export) Run(ctx context.Context) (written int, err error) {
-	bar := newBar(ex.Bar)
-	defer bar.clear()
+	bar := NewBar(ex.Bar)
+	defer bar.Clear()
 	count := func() {
 		written++
-		bar.show(0, written)
+		bar.Show(0, written)
 	}
-	notes := bar.above(ex.Report)
+	notes := bar.Above(ex.Report)
 	model, target, err := chooseModel(ex.From, "", "", notes)
 	if err != nil {
 		return 0, err
@@ -55,16 +55,16 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 		if err := table.describe(ctx, ex.Client); err != nil {
 			return 0, err
 		}
-		if !table.hasColumns() {
-			return 0, &client.Error{Code: client.ErrNotFound, Message: "there is no table " + table.name, Operation: -1}
+		if !table.HasColumns() {
+			return 0, &client.Error{Code: client.ErrNotFound, Message: "there is no table " + table.Name, Operation: -1}
 		}
 	}
-	if encoder.Format.isDump() {
+	if encoder.Format.IsDump() {
 		err := ex.dump(ctx, encoder.Format, table, notes, count)
 		return written, err
 	}
-	data := func(yield func(row, error) bool) {
-		for r, err := range model.(lister).read(ctx, ex.Client) {
+	data := func(yield func(Row, error) bool) {
+		for r, err := range model.(Lister).Read(ctx, ex.Client) {
 			if err == nil {
 				count()
 			}
@@ -72,15 +72,15 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 				return
 			}
 		}
-		if collection, ok := model.(*documents); ok && written == 0 {
+		if collection, ok := model.(*Documents); ok && written == 0 {
 			fmt.Fprintf(notes, "note: the collection %s has no documents; kissvdb doc list shows the others\n",
-				collection.name)
+				collection.Name)
 		}
 	}
 	switch {
-	case encoder.Format == formatNPY:
-		err = replaceFile(ex.File+sidecarSuffix, func(sidecar *os.File) error {
-			return replaceFile(ex.File, func(f *os.File) error { return encodeNPY(f, sidecar, data) })
+	case encoder.Format == NPY:
+		err = replaceFile(ex.File+SidecarSuffix, func(sidecar *os.File) error {
+			return replaceFile(ex.File, func(f *os.File) error { return EncodeNPY(f, sidecar, data) })
 		})
 	case ex.File == "-":
 		err = encoder.Encode(ex.Stdout, data)
@@ -96,13 +96,13 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 
 // dump writes a dump of table, or of the whole SQL database if table is nil. It calls
 // count for each row of the table, or for each statement of the database.
-func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, notes io.Writer, count func()) error {
+func (ex *Export) dump(ctx context.Context, format Format, table *sqlTable, notes io.Writer, count func()) error {
 	var only []string
 	if table != nil {
-		only = []string{table.name}
+		only = []string{table.Name}
 	}
-	db := cluster{client: ex.Client}
-	objects, err := readSchema(ctx, db, only...)
+	db := Cluster{Client: ex.Client}
+	objects, err := ReadSchema(ctx, db, only...)
 	if err != nil {
 		return err
 	}
@@ -110,10 +110,10 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 		fmt.Fprintln(notes, "warning: the schema is too large for one query, so the tables are read at different "+
 			"moments: for a consistent copy, pause the writes or take a backup")
 	})
-	stmts := func(yield func(dumpStatement, error) bool) {
-		for c, err := range dumpCluster(ctx, db, objects, split, only...) {
-			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sequenceTable)
-			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, intoSequence) {
+	stmts := func(yield func(Statement, error) bool) {
+		for c, err := range OfCluster(ctx, db, objects, split, only...) {
+			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(SequenceTable)
+			if table == nil || c.Values != nil && !strings.HasPrefix(c.SQL, intoSequence) {
 				count()
 			}
 			if !yield(c, err) {
@@ -123,23 +123,23 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, note
 	}
 	switch {
 	case ex.File == "-":
-		err = encodeSQL(ex.Stdout, stmts)
-	case format == formatSQLite:
-		err = replaceFile(ex.File, func(f *os.File) error { return encodeSQLite(f.Name(), stmts) })
+		err = WriteScript(ex.Stdout, stmts)
+	case format == SQLite:
+		err = replaceFile(ex.File, func(f *os.File) error { return WriteFile(f.Name(), stmts) })
 	default:
-		err = replaceFile(ex.File, func(f *os.File) error { return encodeSQL(f, stmts) })
+		err = replaceFile(ex.File, func(f *os.File) error { return WriteScript(f, stmts) })
 	}
-	return cmp.Or(err, checkComplete(objects))
+	return cmp.Or(err, CheckComplete(objects))
 }
 
 // checkTable returns an *sqldb.IncompleteError if the exported rows of a table lack their text. The table may be nil.
 func (ex *Export) checkTable(ctx context.Context, table *sqlTable) error {
 	// A full-text table has a hidden column with its own name.
-	if table == nil || !table.hasHidden(table.name) {
+	if table == nil || !table.HasHidden(table.Name) {
 		return nil
 	}
-	objects, err := readSchema(ctx, cluster{client: ex.Client}, table.name)
-	return cmp.Or(err, checkComplete(objects))
+	objects, err := ReadSchema(ctx, Cluster{Client: ex.Client}, table.Name)
+	return cmp.Or(err, CheckComplete(objects))
 }
 
 // replaceFile replaces a file atomically once its new content is synced. Anything other

@@ -19,37 +19,37 @@ import (
 // exports _id as a string, so any other _id shows that the file comes from elsewhere. Unless --extended-json
 // is set, conversion starts only at the first row whose _id is not a string.
 type extendedRows struct {
-	rowReader
+	Reader
 	convert bool // whether the file is known to come from MongoDB
 	warned  bool
 	notes   io.Writer
 }
 
-func (in *extendedRows) next() (row, error) {
-	r, err := in.rowReader.next()
-	if err != nil || r.err != nil {
+func (in *extendedRows) Next() (Row, error) {
+	r, err := in.Reader.Next()
+	if err != nil || r.Err != nil {
 		return r, err
 	}
-	id := slices.IndexFunc(r.members, func(m member) bool { return m.name == idMember })
-	in.convert = in.convert || id >= 0 && r.members[id].value.Kind() != '"'
+	id := slices.IndexFunc(r.Members, func(m Member) bool { return m.Name == IDMember })
+	in.convert = in.convert || id >= 0 && r.Members[id].Value.Kind() != '"'
 	if in.convert {
-		r.wrapped = slices.Clone(r.members)
+		r.Wrapped = slices.Clone(r.Members)
 	}
-	for i := 0; i < len(r.members) && (in.convert || !in.warned); i++ {
-		m := &r.members[i]
+	for i := 0; i < len(r.Members) && (in.convert || !in.warned); i++ {
+		m := &r.Members[i]
 		date := sortableDate
 		if i == id {
 			date = idDate
 		}
-		plain, changed := unwrapAll(m.value, date, 0)
+		plain, changed := unwrapAll(m.Value, date, 0)
 		switch {
 		case !changed:
 		case in.convert:
-			m.value = plain
+			m.Value = plain
 		default:
 			in.warned = true
 			fmt.Fprintf(in.notes, "warning: line %d: %s is kept as it is, though it looks like "+
-				"MongoDB's Extended JSON: --extended-json converts such values\n", r.line, m.name)
+				"MongoDB's Extended JSON: --extended-json converts such values\n", r.Line, m.Name)
 		}
 	}
 	return r, nil
@@ -77,36 +77,36 @@ func unwrapAll(value jsontext.Value, date dateFormat, depth int) (plain jsontext
 		}
 		return fmt.Appendf(nil, "[%s]", bytes.Join(all, []byte(","))), changed
 	}
-	members, _ := parseObject(value) // value is known to be a valid object
+	members, _ := ParseObject(value) // value is known to be a valid object
 	for i := range members {
-		members[i].value = inner(members[i].value)
+		members[i].Value = inner(members[i].Value)
 	}
 	if len(members) == 1 {
 		if plain := unwrap(members[0], date); plain != nil {
 			return plain, true
 		}
 	}
-	return appendObject(nil, members), changed
+	return AppendObject(nil, members), changed
 }
 
 // unwrap returns the plain value of an Extended JSON wrapper whose only member is m. It returns nil if m is
 // not a known wrapper.
-func unwrap(m member, date dateFormat) jsontext.Value {
-	isText := m.value.Kind() == '"'
-	switch m.name {
+func unwrap(m Member, date dateFormat) jsontext.Value {
+	isText := m.Value.Kind() == '"'
+	switch m.Name {
 	case "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal":
-		if number := jsontext.Value(unquote(m.value)); isText && number.Kind() == '0' && number.IsValid() {
+		if number := jsontext.Value(Unquote(m.Value)); isText && number.Kind() == '0' && number.IsValid() {
 			return number
 		}
 	case "$date":
-		return date(m.value)
+		return date(m.Value)
 	case "$oid", "$uuid", "$symbol":
 	default:
 		return nil
 	}
 	// Strings stay strings. This includes the numbers NaN and Infinity, which JSON cannot represent.
 	if isText {
-		return m.value
+		return m.Value
 	}
 	return nil
 }
@@ -125,13 +125,13 @@ type dateFormat func(jsontext.Value) jsontext.Value
 // importing a file again would duplicate its documents.
 func idDate(value jsontext.Value) jsontext.Value {
 	if ms, err := strconv.ParseInt(string(value), 10, 64); err == nil {
-		return quote(time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+		return Quote(time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
 	}
 	if value.Kind() != '"' {
 		return nil
 	}
-	if at, err := time.Parse(legacyDate, unquote(value)); err == nil {
-		return quote(at.UTC().Format(time.RFC3339Nano))
+	if at, err := time.Parse(legacyDate, Unquote(value)); err == nil {
+		return Quote(at.UTC().Format(time.RFC3339Nano))
 	}
 	return value
 }
@@ -141,11 +141,11 @@ func idDate(value jsontext.Value) jsontext.Value {
 // than millisecond precision keeps its digits.
 func sortableDate(value jsontext.Value) jsontext.Value {
 	text := idDate(value)
-	at, err := time.Parse(time.RFC3339, unquote(text))
+	at, err := time.Parse(time.RFC3339, Unquote(text))
 	if err != nil || !at.Equal(at.Truncate(time.Millisecond)) {
 		return text
 	}
-	return quote(at.UTC().Format(millisecondDate))
+	return Quote(at.UTC().Format(millisecondDate))
 }
 
 // The size of a UUID, and its subtypes in BSON.
@@ -157,18 +157,18 @@ const (
 
 // parseBinary decodes a $binary of either version of Extended JSON. For any other value, data is nil.
 func parseBinary(value jsontext.Value) (data []byte, subtype uint64) {
-	var r row
+	var r Row
 	// If value is not an object, members stays empty and the lookups below fail.
-	r.members, _ = parseObject(value)
-	encoded, kind := r.takePath("$binary.base64"), r.takePath("$binary.subType")
+	r.Members, _ = ParseObject(value)
+	encoded, kind := r.TakePath("$binary.base64"), r.TakePath("$binary.subType")
 	if encoded == nil {
-		encoded, kind = r.take("$binary"), r.take("$type")
+		encoded, kind = r.Take("$binary"), r.Take("$type")
 	}
-	subtype, err := strconv.ParseUint(unquote(kind), 16, 8)
-	if err != nil || len(r.members) > 0 {
+	subtype, err := strconv.ParseUint(Unquote(kind), 16, 8)
+	if err != nil || len(r.Members) > 0 {
 		return nil, 0
 	}
-	if data, err = base64.StdEncoding.DecodeString(unquote(encoded)); err != nil {
+	if data, err = base64.StdEncoding.DecodeString(Unquote(encoded)); err != nil {
 		return nil, 0
 	}
 	return data, subtype

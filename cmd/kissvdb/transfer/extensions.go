@@ -30,28 +30,28 @@ func lacking(err error) string {
 
 // checkExtensions returns an error that names all tables and indexes of f that cannot be copied, because they need
 // an extension.
-func (l *Loader) checkExtensions(ctx context.Context, f *sqliteFile) (err error) {
-	objects, err := listSchema(ctx, f, "type IN ('table', 'index')")
+func (l *Loader) checkExtensions(ctx context.Context, f *File) (err error) {
+	objects, err := ListSchema(ctx, f, "type IN ('table', 'index')")
 	if err != nil {
 		return err
 	}
-	var kept []schemaObject
+	var kept []Object
 	if l.SkipExisting {
-		if kept, err = listSchema(ctx, cluster{client: l.Client}, "true"); err != nil {
+		if kept, err = ListSchema(ctx, Cluster{Client: l.Client}, "true"); err != nil {
 			return err
 		}
 	}
-	trial, err := openMemory()
+	trial, err := OpenMemory()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, trial.close()) }()
+	defer func() { err = errors.Join(err, trial.Close()) }()
 	var problems []string
 	for _, obj := range groupByOwner(objects) {
 		lacks := lacking(declare(trial, obj))
 		// An object that the cluster has is not created, so it is enough that the rows can be read.
-		if lacks != "" && (findObject(kept, obj) == nil || !readable(ctx, f, obj.owner)) {
-			problems = append(problems, fmt.Sprintf("the %s %s cannot be imported (%s)", obj.kind, obj.name, lacks))
+		if lacks != "" && (FindObject(kept, obj) == nil || !readable(ctx, f, obj.Owner)) {
+			problems = append(problems, fmt.Sprintf("the %s %s cannot be imported (%s)", obj.Kind, obj.Name, lacks))
 		}
 	}
 	if problems == nil {
@@ -62,14 +62,14 @@ func (l *Loader) checkExtensions(ctx context.Context, f *sqliteFile) (err error)
 }
 
 // groupByOwner returns the objects so that each table is directly followed by its indexes.
-func groupByOwner(objects []schemaObject) (grouped []schemaObject) {
-	owned := map[string][]schemaObject{}
+func groupByOwner(objects []Object) (grouped []Object) {
+	owned := map[string][]Object{}
 	for _, obj := range objects {
-		owner := syntax.FoldName(obj.owner)
+		owner := syntax.FoldName(obj.Owner)
 		owned[owner] = append(owned[owner], obj)
 	}
 	for _, obj := range objects {
-		grouped = append(grouped, owned[syntax.FoldName(obj.name)]...)
+		grouped = append(grouped, owned[syntax.FoldName(obj.Name)]...)
 	}
 	return grouped
 }
@@ -77,21 +77,21 @@ func groupByOwner(objects []schemaObject) (grouped []schemaObject) {
 // declare creates an object in a trial database, and keeps it only in the connection's memory. Each CREATE scans
 // sqlite_schema, so filling that table would take quadratic time. If a virtual table cannot be created, SQLite may
 // reload the schema and thus forget the earlier objects.
-func declare(f *sqliteFile, obj schemaObject) error {
-	if err := f.exec(obj.sql); err != nil {
+func declare(f *File, obj Object) error {
+	if err := f.Exec(obj.SQL); err != nil {
 		return err
 	}
-	return f.exec("PRAGMA writable_schema=ON; DELETE FROM sqlite_schema; PRAGMA writable_schema=OFF")
+	return f.Exec("PRAGMA writable_schema=ON; DELETE FROM sqlite_schema; PRAGMA writable_schema=OFF")
 }
 
-func readable(ctx context.Context, f *sqliteFile, table string) bool {
-	scan, err := f.tableScan(ctx, table)
+func readable(ctx context.Context, f *File, table string) bool {
+	scan, err := f.TableScan(ctx, table)
 	return err == nil && compile(f, "SELECT 1 FROM "+scan) == nil
 }
 
 // withSchemaWarnings runs load, and then warns about the objects that it has created and that need an extension.
 func (l *Loader) withSchemaWarnings(ctx context.Context, load func(context.Context) error) error {
-	before, err := listSchema(ctx, cluster{client: l.Client}, "true")
+	before, err := ListSchema(ctx, Cluster{Client: l.Client}, "true")
 	if errors.Is(err, client.ErrForbidden) {
 		return load(ctx) // A token that may only write can still import an SQLite file.
 	}
@@ -103,28 +103,28 @@ func (l *Loader) withSchemaWarnings(ctx context.Context, load func(context.Conte
 	}
 	// The data is written, so a failed check does not fail the import.
 	if err := l.warnAboutSchema(ctx, before); err != nil {
-		fmt.Fprintf(l.notes, "warning: the schema was not checked for missing functions: %v\n", err)
+		fmt.Fprintf(l.Notes, "warning: the schema was not checked for missing functions: %v\n", err)
 	}
 	return nil
 }
 
 // warnAboutSchema warns about the cluster's objects that need an extension, except for the objects in before.
-func (l *Loader) warnAboutSchema(ctx context.Context, before []schemaObject) (err error) {
-	objects, err := listSchema(ctx, cluster{client: l.Client}, "true")
+func (l *Loader) warnAboutSchema(ctx context.Context, before []Object) (err error) {
+	objects, err := ListSchema(ctx, Cluster{Client: l.Client}, "true")
 	if err != nil || slices.Equal(objects, before) {
 		return err
 	}
-	trial, err := openMemory()
+	trial, err := OpenMemory()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, trial.close()) }()
+	defer func() { err = errors.Join(err, trial.Close()) }()
 	for _, obj := range objects {
-		if obj.kind != "trigger" {
+		if obj.Kind != "trigger" {
 			_ = declare(trial, obj) // This can fail for sqlite_sequence, which SQLite creates itself.
 		}
 	}
-	existed := map[schemaObject]bool{}
+	existed := map[Object]bool{}
 	for _, obj := range before {
 		existed[obj] = true
 	}
@@ -133,16 +133,16 @@ func (l *Loader) warnAboutSchema(ctx context.Context, before []schemaObject) (er
 			continue
 		}
 		if lacks := lacking(use(ctx, trial, obj)); lacks != "" {
-			fmt.Fprintf(l.notes, "warning: the %s %s is imported, but statements that use it can fail: %s\n",
-				obj.kind, obj.name, lacks)
+			fmt.Fprintf(l.Notes, "warning: the %s %s is imported, but statements that use it can fail: %s\n",
+				obj.Kind, obj.Name, lacks)
 		}
 	}
 	return nil
 }
 
 // use compiles statements that use a view, a trigger or the defaults of a table, and returns their errors.
-func use(ctx context.Context, f *sqliteFile, obj schemaObject) error {
-	switch name := sqlite3.QuoteIdentifier(obj.name); obj.kind {
+func use(ctx context.Context, f *File, obj Object) error {
+	switch name := sqlite3.QuoteIdentifier(obj.Name); obj.Kind {
 	case "table":
 		return compile(f, "INSERT INTO "+name+" DEFAULT VALUES")
 	case "view":
@@ -155,27 +155,27 @@ func use(ctx context.Context, f *sqliteFile, obj schemaObject) error {
 
 // useTrigger creates a trigger, and compiles every kind of write to its table. It drops a trigger that needs an
 // extension, so that the next triggers are not blamed for it.
-func useTrigger(ctx context.Context, f *sqliteFile, trigger schemaObject) error {
-	table := &schemaTable{name: trigger.owner}
-	if err := table.describe(ctx, f, ""); err != nil {
+func useTrigger(ctx context.Context, f *File, trigger Object) error {
+	table := &Table{Name: trigger.Owner}
+	if err := table.Describe(ctx, f, ""); err != nil {
 		return err
 	}
 	if err := declare(f, trigger); err != nil {
 		return err
 	}
-	name := sqlite3.QuoteIdentifier(table.name)
-	columns := strings.Join(quoteNames(table.columns), ",")
-	values := strings.Join(slices.Repeat([]string{"?"}, len(table.columns)), ",")
+	name := sqlite3.QuoteIdentifier(table.Name)
+	columns := strings.Join(QuoteNames(table.Columns), ",")
+	values := strings.Join(slices.Repeat([]string{"?"}, len(table.Columns)), ",")
 	err := errors.Join(
-		compile(f, table.insert()+" VALUES ("+values+")"),
+		compile(f, table.Insert()+" VALUES ("+values+")"),
 		compile(f, "UPDATE "+name+" SET ("+columns+") = ("+values+")"),
 		compile(f, "DELETE FROM "+name),
 	)
 	if lacking(err) == "" {
 		return nil
 	}
-	return errors.Join(err, f.exec("DROP TRIGGER "+sqlite3.QuoteIdentifier(trigger.name)))
+	return errors.Join(err, f.Exec("DROP TRIGGER "+sqlite3.QuoteIdentifier(trigger.Name)))
 }
 
 // compile returns the error of preparing a statement, which it does not run.
-func compile(f *sqliteFile, sql string) error { return f.exec("EXPLAIN " + sql) }
+func compile(f *File, sql string) error { return f.Exec("EXPLAIN " + sql) }

@@ -9,37 +9,37 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// dumpFile returns the statements that copy the file to a cluster. If inParts is set, the statements are
+// OfFile returns the statements that copy the file to a cluster. If inParts is set, the statements are
 // ordered so that they can be split into transactions at any point without violating a foreign key.
-func dumpFile(ctx context.Context, f *sqliteFile, inParts bool) iter.Seq2[dumpStatement, error] {
-	return func(yield func(dumpStatement, error) bool) {
-		objects, err := readSchema(ctx, f)
+func OfFile(ctx context.Context, f *File, inParts bool) iter.Seq2[Statement, error] {
+	return func(yield func(Statement, error) bool) {
+		objects, err := ReadSchema(ctx, f)
 		if err == nil {
-			err = fixQuotes(ctx, objects)
+			err = FixQuotes(ctx, objects)
 		}
 		if err != nil {
-			yield(dumpStatement{}, err)
+			yield(Statement{}, err)
 			return
 		}
-		var indexes []dumpStatement
+		var indexes []Statement
 		for i, obj := range objects {
-			if obj.table != nil {
+			if obj.Table != nil {
 				if err := chooseColumns(ctx, f, obj, inParts); err != nil {
-					yield(dumpStatement{}, err)
+					yield(Statement{}, err)
 					return
 				}
-			} else if inParts && obj.kind == "index" {
+			} else if inParts && obj.Kind == "index" {
 				// Create indexes before inserting rows: a foreign key may need the index, and building it
 				// on a full table may exceed the limits of a request.
-				indexes = append(indexes, dumpStatement{sql: obj.sql})
-				objects[i].sql = ""
+				indexes = append(indexes, Statement{SQL: obj.SQL})
+				objects[i].SQL = ""
 			}
 		}
-		data := func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
+		data := func(tables []*Table) iter.Seq2[Statement, error] {
 			if inParts {
 				return concat(sequence(indexes), insertsInParts(ctx, f, tables))
 			}
-			return inserts(f.rows(ctx, tables))
+			return inserts(f.Rows(ctx, tables))
 		}
 		concat(dumpSchema(objects, data), dumpVersions(ctx, f))(yield)
 	}
@@ -48,58 +48,58 @@ func dumpFile(ctx context.Context, f *sqliteFile, inParts bool) iter.Seq2[dumpSt
 // chooseColumns decides which columns the INSERT statements for a table list. If the rows could get
 // different rowids when inserted, it adds the rowid to the column list. Otherwise it marks the table as
 // needing no column list.
-func chooseColumns(ctx context.Context, f *sqliteFile, obj schemaObject, inParts bool) error {
-	t := obj.table
-	if isVirtual(obj.sql) || t.name == sequenceTable {
+func chooseColumns(ctx context.Context, f *File, obj Object, inParts bool) error {
+	t := obj.Table
+	if IsVirtual(obj.SQL) || t.Name == SequenceTable {
 		return nil
 	}
-	t.positional = true
-	rowids, err := readRowids(ctx, f, t.name)
-	rowid := rowids[t.name].hiddenName()
+	t.Positional = true
+	rowids, err := ReadRowids(ctx, f, t.Name)
+	rowid := rowids[t.Name].HiddenName()
 	if err != nil || rowid == "" {
 		return err
 	}
 	// An import in parts goes on after a rejected row. The following rows must keep their rowids if a later merge has
 	// no primary key to recognize them by.
-	mustKeep := inParts && !f.exists(ctx, "SELECT 1 FROM pragma_table_info("+literal(quote(t.name))+") WHERE pk")
+	mustKeep := inParts && !f.Exists(ctx, "SELECT 1 FROM pragma_table_info("+Literal(Quote(t.Name))+") WHERE pk")
 	// Inserting the rows in order reproduces rowids that run from 1 without gaps. The query avoids indexes, which
 	// may be damaged.
-	t.positional = !mustKeep && f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
+	t.Positional = !mustKeep && f.Exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.Name)+
 		" NOT INDEXED HAVING count(*) = 0 OR min("+rowid+") = 1 AND max("+rowid+") = count(*)")
-	if !t.positional {
-		t.columns = slices.Insert(t.columns, 0, rowid)
+	if !t.Positional {
+		t.Columns = slices.Insert(t.Columns, 0, rowid)
 	}
 	return nil
 }
 
 // insertsInParts returns the statements that insert the rows of tables, in an order that can be split into
 // transactions at any point. tables must be in dependency order.
-func insertsInParts(ctx context.Context, f *sqliteFile, tables []*schemaTable) iter.Seq2[dumpStatement, error] {
-	var parts []iter.Seq2[dumpStatement, error]
-	for _, group := range f.groups(ctx, tables) {
-		if !group.held {
-			parts = append(parts, inserts(f.rows(ctx, group.tables)))
+func insertsInParts(ctx context.Context, f *File, tables []*Table) iter.Seq2[Statement, error] {
+	var parts []iter.Seq2[Statement, error]
+	for _, group := range f.Groups(ctx, tables) {
+		if !group.Held {
+			parts = append(parts, inserts(f.Rows(ctx, group.Tables)))
 			continue
 		}
 		var move []string
-		for _, t := range group.tables {
-			holdingName := fmt.Sprintf("_import_%d_%s", slices.Index(tables, t), t.name)
-			holding := &schemaTable{name: holdingName, columns: t.columns}
-			name := sqlite3.QuoteIdentifier(holding.name)
-			parts = append(parts, sequence([]dumpStatement{{sql: holding.create()}}),
-				insertsInto(holding, f.rows(ctx, []*schemaTable{t})))
-			move = append(move, t.insert()+" SELECT * FROM "+name, "DROP TABLE "+name)
+		for _, t := range group.Tables {
+			holdingName := fmt.Sprintf("_import_%d_%s", slices.Index(tables, t), t.Name)
+			holding := &Table{Name: holdingName, Columns: t.Columns}
+			name := sqlite3.QuoteIdentifier(holding.Name)
+			parts = append(parts, sequence([]Statement{{SQL: holding.Create()}}),
+				insertsInto(holding, f.Rows(ctx, []*Table{t})))
+			move = append(move, t.Insert()+" SELECT * FROM "+name, "DROP TABLE "+name)
 		}
-		parts = append(parts, sequence([]dumpStatement{{sql: checkKeysLast, then: move}}))
+		parts = append(parts, sequence([]Statement{{SQL: CheckKeysLast, Then: move}}))
 	}
 	return concat(parts...)
 }
 
 // insertsInto returns INSERTs that put rows into t instead of their own table.
-func insertsInto(t *schemaTable, rows iter.Seq2[tableRow, error]) iter.Seq2[dumpStatement, error] {
-	return inserts(func(yield func(tableRow, error) bool) {
+func insertsInto(t *Table, rows iter.Seq2[TableRow, error]) iter.Seq2[Statement, error] {
+	return inserts(func(yield func(TableRow, error) bool) {
 		for r, err := range rows {
-			if !yield(tableRow{table: t, values: r.values}, err) {
+			if !yield(TableRow{Table: t, Values: r.Values}, err) {
 				return
 			}
 		}

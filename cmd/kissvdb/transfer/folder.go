@@ -49,7 +49,7 @@ type folderImporter struct {
 	source     string
 	charset    encoding.Encoding
 	notes      io.Writer
-	bar        *bar
+	bar        *Bar
 	unreadable bool // whether a file or a subfolder could not be read
 }
 
@@ -59,7 +59,7 @@ func (f *FolderImport) Run(ctx context.Context) (FolderResult, error) {
 	if err != nil {
 		return FolderResult{}, err
 	}
-	defer im.bar.clear()
+	defer im.bar.Clear()
 	// The documents are listed before the files, so that a concurrent import of an added file is not undone.
 	revisions, err := im.listDocuments(ctx)
 	if err != nil {
@@ -98,10 +98,10 @@ func (f *FolderImport) newImporter() (im *folderImporter, err error) {
 	if !ok || collection == "" {
 		return nil, fmt.Errorf("%s is a directory: import it into doc/NAME, or import its files one at a time", f.Folder)
 	}
-	bar := newBar(f.Bar)
-	im = &folderImporter{client: f.Client.Linearizable(), collection: collection, notes: bar.above(f.Report), bar: bar}
+	bar := NewBar(f.Bar)
+	im = &folderImporter{client: f.Client.Linearizable(), collection: collection, notes: bar.Above(f.Report), bar: bar}
 	if f.Encoding != "" {
-		if im.charset, err = findEncoding(f.Encoding); err != nil {
+		if im.charset, err = FindEncoding(f.Encoding); err != nil {
 			return nil, err
 		}
 	}
@@ -130,7 +130,7 @@ func (f *FolderImport) chooseSource() (string, error) {
 
 // storeAll reads and stores the files in batches.
 func (im *folderImporter) storeAll(ctx context.Context, files []textFile) error {
-	im.bar.reset(int64(len(files)))
+	im.bar.Reset(int64(len(files)))
 	var batch []fileDocument
 	size := 0
 	for i, file := range files {
@@ -144,12 +144,12 @@ func (im *folderImporter) storeAll(ctx context.Context, files []textFile) error 
 		default:
 			im.failToRead(file.id, err)
 		}
-		if len(batch) == batchRows || size >= batchBytes || i == len(files)-1 {
+		if len(batch) == BatchRows || size >= BatchBytes || i == len(files)-1 {
 			if err := im.store(ctx, batch); err != nil {
 				return err
 			}
 			batch, size = nil, 0
-			im.bar.show(int64(i+1), i+1)
+			im.bar.Show(int64(i+1), i+1)
 		}
 	}
 	return nil

@@ -234,7 +234,7 @@ func TestFolderIsWrittenInBatches(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	f, commits := newTextFolder(t, nil), 0
 	f.watchCommits(cluster, func() { commits++ })
-	const files = 2*batchRows + 1
+	const files = 2*BatchRows + 1
 	for i := range files {
 		f.write(fmt.Sprintf("many/%d.md", i), "text")
 	}

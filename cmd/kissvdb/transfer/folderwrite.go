@@ -121,7 +121,7 @@ func (im *folderImporter) listDocuments(ctx context.Context) (map[string]uint64,
 		if err != nil {
 			return nil, err
 		}
-		if isTextFileID(document.ID) {
+		if IsTextFileID(document.ID) {
 			revisions[document.ID] = document.Revision
 		}
 	}
@@ -130,7 +130,7 @@ func (im *folderImporter) listDocuments(ctx context.Context) (map[string]uint64,
 
 // prune deletes the documents that are still at the given revisions.
 func (im *folderImporter) prune(ctx context.Context, revisions map[string]uint64) error {
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(revisions)), batchRows) {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(revisions)), BatchRows) {
 		changes := make([]change, len(ids))
 		for i, id := range ids {
 			changes[i] = im.deletion(ctx, id, revisions[id])
@@ -180,7 +180,7 @@ func (im *folderImporter) commit(ctx context.Context, changes []change) error {
 			c.done()
 		}
 		return nil
-	case !ok || !isRowError(refusal.Code) && refusal.Code != client.ErrForbidden && refusal.Code != client.ErrNotFound:
+	case !ok || !IsRowError(refusal.Code) && refusal.Code != client.ErrForbidden && refusal.Code != client.ErrNotFound:
 		return err
 	case len(changes) == 1:
 		return changes[0].refused(refusal)

@@ -110,7 +110,7 @@ func TestTypesOfNewTable(t *testing.T) {
 	if _, err := im.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	got, err := queryTexts(t.Context(), cluster{client: c}, `SELECT group_concat(type) FROM pragma_table_info('t')
+	got, err := QueryTexts(t.Context(), Cluster{Client: c}, `SELECT group_concat(type) FROM pragma_table_info('t')
 		UNION ALL SELECT concat_ws(' ', quote(code), price, amount, "both", quote(mixed)) FROM t WHERE zip = '10023'`)
 	if want := "[INTEGER,TEXT,REAL,NUMERIC,,, 'a' 2.0 2.5 2.0 '7']"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s: %v", got, want, err)

@@ -36,12 +36,12 @@ var foreignSystems = []foreignSystem{
 }
 
 // refuseForeignDump returns an error if the script is a dump of another system.
-func refuseForeignDump(src *source) error {
+func refuseForeignDump(src *Input) error {
 	// A read error can be ignored here, because it recurs when the script is read.
-	head, _ := src.text().Peek(headBytes)
+	head, _ := src.Text().Peek(HeadBytes)
 	for _, system := range foreignSystems {
 		if system.dump.Match(head) {
-			return fmt.Errorf("the file is a dump of %s, whose SQL dialect SQLite cannot run: %s", system.name, exportTables)
+			return fmt.Errorf("the file is a dump of %s, whose SQL dialect SQLite cannot run: %s", system.name, ExportTables)
 		}
 	}
 	return nil
@@ -52,16 +52,16 @@ var notUnderstood = regexp.MustCompile(`syntax error|unrecognized token|unknown 
 	`no such table: \w+\.|does not end|no matching BEGIN|parameter`)
 
 // explainForeignSQL adds advice to the error of a script that seems to be written for another system.
-func explainForeignSQL(src *source, err error) error {
+func explainForeignSQL(src *Input, err error) error {
 	if err == nil || !notUnderstood.MatchString(err.Error()) {
 		return err
 	}
-	head, _ := io.ReadAll(io.LimitReader(src.text(), maxScript)) // The text before a read error is enough.
+	head, _ := io.ReadAll(io.LimitReader(src.Text(), MaxScript)) // The text before a read error is enough.
 	words := skeleton(string(head))
 	for _, system := range foreignSystems {
 		if system.marks.MatchString(words) {
 			return fmt.Errorf("%w; the script seems to be written for %s, whose SQL dialect SQLite cannot run: %s",
-				err, system.name, exportTables)
+				err, system.name, ExportTables)
 		}
 	}
 	return err

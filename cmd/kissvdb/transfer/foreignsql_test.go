@@ -46,7 +46,7 @@ func TestForeignScripts(t *testing.T) {
 func TestOtherDelimiter(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
-	postgres := Import{Options: Options{Dialect: dialectPostgres}}
+	postgres := Import{Options: Options{Dialect: DialectPostgres}}
 	for i, tt := range []struct {
 		name, text, want string
 		im               Import
@@ -57,7 +57,7 @@ func TestOtherDelimiter(t *testing.T) {
 		{"a.csv", "id;last, first;age\n1;Lee, Ann;7\n", "--delimiter ';'", postgres},
 		{"a.tsv", "id,name\n1,Ann\n", "--delimiter ','", postgres},
 		{"a.tsv", "id;name\n1;Ann\n", "--delimiter ';'", Import{}},
-		{"a.csv", "1,Ann\n", "--delimiter ','", Import{Options: Options{Dialect: dialectMySQL, Columns: "id,name"}}},
+		{"a.csv", "1,Ann\n", "--delimiter ','", Import{Options: Options{Dialect: DialectMySQL, Columns: "id,name"}}},
 		{"a.csv", "tags\na;b\n", "", postgres},
 		{"a.csv", "name,a|b\nAnn,x\n", "", postgres},
 		{"a.csv", "\"a;b\"\nx\n", "", postgres},

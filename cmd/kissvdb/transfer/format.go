@@ -7,22 +7,22 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// format is a file format.
-type format string
+// Format is a file format.
+type Format string
 
 // These are the formats, named as the flag --format names them.
 const (
-	formatJSONLines format = "jsonl"
-	formatJSON      format = "json"
-	formatCSV       format = "csv"
-	formatTSV       format = "tsv"
-	formatNPY       format = "npy"
-	formatSQL       format = "sql"
-	formatSQLite    format = "sqlite"
+	JSONLines Format = "jsonl"
+	JSON      Format = "json"
+	CSV       Format = "csv"
+	TSV       Format = "tsv"
+	NPY       Format = "npy"
+	SQL       Format = "sql"
+	SQLite    Format = "sqlite"
 )
 
-// isDump reports whether the format holds a schema as well as rows.
-func (f format) isDump() bool { return f == formatSQL || f == formatSQLite }
+// IsDump reports whether the format holds a schema as well as rows.
+func (f Format) IsDump() bool { return f == SQL || f == SQLite }
 
 // A Kind is a kind of data in the store.
 type Kind int
@@ -42,34 +42,34 @@ func (k Kind) ids() []string {
 	case KindKeys:
 		return []string{"key"}
 	case KindDocuments:
-		return []string{idMember, "id"}
+		return []string{IDMember, "id"}
 	case KindVectors:
-		return []string{"id", idMember}
+		return []string{"id", IDMember}
 	}
 	return nil
 }
 
 // stripsID reports whether the named id column is removed from the data. A document keeps every field except _id.
-func (k Kind) stripsID(name string) bool { return k != KindDocuments || name == idMember }
+func (k Kind) stripsID(name string) bool { return k != KindDocuments || name == IDMember }
 
 // A Target describes the data in the store that a file is imported into, or exported from.
 type Target struct {
 	Kind  Kind
-	Table *declaredTable // nil unless Kind is KindTable
+	Table *DeclaredTable // nil unless Kind is KindTable
 }
 
 // extensions maps file name extensions to formats.
-var extensions = map[string]format{
-	".jsonl": formatJSONLines, ".ndjson": formatJSONLines, ".json": formatJSON,
-	".csv": formatCSV, ".tsv": formatTSV, ".tab": formatTSV, ".txt": formatCSV,
-	".npy": formatNPY,
-	".sql": formatSQL, ".sqlite": formatSQLite, ".sqlite3": formatSQLite, ".db": formatSQLite,
+var extensions = map[string]Format{
+	".jsonl": JSONLines, ".ndjson": JSONLines, ".json": JSON,
+	".csv": CSV, ".tsv": TSV, ".tab": TSV, ".txt": CSV,
+	".npy": NPY,
+	".sql": SQL, ".sqlite": SQLite, ".sqlite3": SQLite, ".db": SQLite,
 }
 
 // findFormat returns the format with the given name or, if the name is empty, the format that the extension
 // of path implies. Standard input and output default to JSON Lines, or to an SQL dump for the whole SQL
 // database.
-func findFormat(named, path string, kind Kind) (format, error) {
+func findFormat(named, path string, kind Kind) (Format, error) {
 	if named != "" {
 		for _, f := range extensions {
 			if string(f) == named {
@@ -80,9 +80,9 @@ func findFormat(named, path string, kind Kind) (format, error) {
 	}
 	if path == "-" {
 		if kind == KindDatabase {
-			return formatSQL, nil
+			return SQL, nil
 		}
-		return formatJSONLines, nil
+		return JSONLines, nil
 	}
 	f, ok := extensions[strings.ToLower(filepath.Ext(path))]
 	if !ok {
@@ -92,22 +92,22 @@ func findFormat(named, path string, kind Kind) (format, error) {
 }
 
 // checkFormat returns an error if the format cannot hold this kind of data.
-func checkFormat(f format, kind Kind) error {
+func checkFormat(f Format, kind Kind) error {
 	isSQL := kind == KindDatabase
 	switch {
-	case isSQL && !f.isDump():
+	case isSQL && !f.IsDump():
 		return usage.Invalid("--format", "must be sql or sqlite for a whole database; use sql/TABLE for other formats")
-	case f.isDump() && !isSQL:
+	case f.IsDump() && !isSQL:
 		return usage.Invalid("--format", string(f)+" is for a whole SQL database: specify sql as the data to transfer")
-	case f == formatNPY && kind != KindVectors:
+	case f == NPY && kind != KindVectors:
 		return usage.Invalid("--format", "npy is for vectors")
 	}
 	return nil
 }
 
-// isTextFileID reports whether the import of a folder stores the file with this relative path: it has the
+// IsTextFileID reports whether the import of a folder stores the file with this relative path: it has the
 // extension .md or .txt, and no part of it is hidden.
-func isTextFileID(id string) bool {
+func IsTextFileID(id string) bool {
 	extension := strings.ToLower(filepath.Ext(id))
 	return (extension == ".md" || extension == ".txt") && !strings.Contains("/"+id, "/.")
 }

@@ -144,7 +144,7 @@ func (t *table) reportHeader() {
 	if cell := dataCell(t.header); cell != "" && !t.preamble {
 		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but %s looks like data: "+
 			"--columns names the columns of a file without a header\n",
-			t.header.line, clip(cell))
+			t.header.line, Clip(cell))
 	}
 }
 
@@ -165,7 +165,7 @@ func skipTitle(in *recordReader, width int) (record, error) {
 		r.cells = slices.Clone(r.cells)
 		switch filled := r.filled(); {
 		case filled == 0:
-		case filled == 1 && r.line == previous.line+1 && findColumn(previous.names(), idMember, "id") >= 0:
+		case filled == 1 && r.line == previous.line+1 && FindColumn(previous.names(), IDMember, "id") >= 0:
 			// The previous line names an id column, so it is a header rather than a title.
 			return previous, nil
 		case filled == 1 && width > 1:
@@ -223,7 +223,7 @@ func (t *table) nameColumns(columns []column) error {
 
 // findID sets t.id to the column that has the name or the number of an id column.
 func (t *table) findID() {
-	if t.id = findColumn(t.names, t.ids...); t.id < 0 && len(t.ids) == 1 {
+	if t.id = FindColumn(t.names, t.ids...); t.id < 0 && len(t.ids) == 1 {
 		if n, err := strconv.Atoi(t.ids[0]); err == nil && n >= 1 && n <= len(t.names) {
 			t.id = n - 1
 		}

@@ -11,7 +11,7 @@ import (
 // An idReader wraps a rowReader and sets the id of each row, either from one of its fields or by generating
 // it.
 type idReader struct {
-	rowReader
+	Reader
 	// names lists the fields that may hold the id, in order of preference.
 	names []string
 	// stripsID reports whether the named id field is removed from the row's data.
@@ -21,33 +21,33 @@ type idReader struct {
 	n      int
 }
 
-func (in *idReader) next() (row, error) {
-	r, err := in.rowReader.next()
+func (in *idReader) Next() (Row, error) {
+	r, err := in.Reader.Next()
 	in.n++
 	switch {
-	case err != nil, r.err != nil:
+	case err != nil, r.Err != nil:
 	case in.prefix != "":
-		r.id = fmt.Sprintf("%s-%09d", in.prefix, in.n) // zero-padded so that the ids sort in file order
-	case r.id == "":
-		r.err = in.identify(&r)
+		r.ID = fmt.Sprintf("%s-%09d", in.prefix, in.n) // zero-padded so that the ids sort in file order
+	case r.ID == "":
+		r.Err = in.identify(&r)
 	}
 	return r, err
 }
 
-func (in *idReader) identify(r *row) (err error) {
+func (in *idReader) identify(r *Row) (err error) {
 	source := r
-	if r.wrapped != nil {
-		source = &row{members: r.wrapped}
+	if r.Wrapped != nil {
+		source = &Row{Members: r.Wrapped}
 	}
-	i := r.find(in.names...)
+	i := r.Find(in.names...)
 	if i < 0 {
 		// No field has the name given by --id-column, so try the name as a dotted path to a nested field.
-		r.id, err = idText(source.at(in.names[0]))
+		r.ID, err = idText(source.At(in.names[0]))
 		return err
 	}
-	r.id, err = idText(source.members[i].value)
-	if in.stripsID(r.members[i].name) {
-		r.members = slices.Delete(r.members, i, i+1)
+	r.ID, err = idText(source.Members[i].Value)
+	if in.stripsID(r.Members[i].Name) {
+		r.Members = slices.Delete(r.Members, i, i+1)
 	}
 	return err
 }
@@ -56,9 +56,9 @@ func (in *idReader) identify(r *row) (err error) {
 func idText(value jsontext.Value) (string, error) {
 	switch value.Kind() {
 	case 0, 'n':
-		return "", errNoID
+		return "", ErrNoID
 	case '"':
-		return unquote(value), nil
+		return Unquote(value), nil
 	case '0':
 		return string(value), nil
 	}
@@ -72,5 +72,5 @@ func idText(value jsontext.Value) (string, error) {
 	if plain, changed := unwrapAll(value, idDate, 0); changed {
 		return idText(plain)
 	}
-	return "", fmt.Errorf("the id must be text or a number, not %s", clip(value))
+	return "", fmt.Errorf("the id must be text or a number, not %s", Clip(value))
 }

@@ -30,52 +30,52 @@ type Import struct {
 	Report io.Writer // receives notes, warnings and a line for each rejected row
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 
-	limits scriptLimits // replaces the default limits in tests
+	limits Limits // replaces the default limits in tests
 }
 
 // Run imports the file. It reports rejected rows and writes the others. After an *sqldb.IncompleteError, all other
 // data has been written.
 func (im *Import) Run(ctx context.Context) (Result, error) {
-	bar := newBar(im.Bar)
-	defer bar.clear()
+	bar := NewBar(im.Bar)
+	defer bar.Clear()
 	w := &Writer{
-		Client: im.Client, checkpoint: newCheckpoint(), notes: bar.above(im.Report),
+		Client: im.Client, Checkpoint: NewCheckpoint(), Notes: bar.Above(im.Report),
 		SkipExisting: im.SkipExisting, KeepOrphans: im.KeepOrphans, NewIDs: im.NewIDs,
 	}
-	model, target, err := im.choose(w.notes)
+	model, target, err := im.choose(w.Notes)
 	if err != nil {
 		return Result{}, err
 	}
-	src, err := openSource(im.File, im.Stdin, im.Options, target, w.notes)
+	src, err := Open(im.File, im.Stdin, im.Options, target, w.Notes)
 	if err != nil {
 		return Result{}, err
 	}
-	defer src.close()
-	done := w.checkpoint
+	defer src.Close()
+	done := w.Checkpoint
 	done.Into, done.Dialect, done.SkipLines = im.Into, im.Dialect, im.SkipLines
-	if err := done.attach(im.File, src.origin, im.Resume); err != nil {
+	if err := done.Attach(im.File, src.Origin, im.Resume); err != nil {
 		return Result{}, err
 	}
-	bar.reset(src.size)
-	w.model, w.unit = model, src.unit
-	w.progress = func() { bar.show(src.read, done.Written+done.Skipped) }
-	if err := src.prepareText(); err != nil {
+	bar.Reset(src.Size)
+	w.Model, w.Unit = model, src.Unit
+	w.Progress = func() { bar.Show(src.BytesRead, done.Written+done.Skipped) }
+	if err := src.Prepare(); err != nil {
 		return done.Result, err
 	}
-	if src.Format.isDump() {
-		loader := &Loader{Writer: w, src: src, bar: bar, Merge: MergeFile, limits: im.limits}
+	if src.Format.IsDump() {
+		loader := &Loader{Writer: w, Input: src, Bar: bar, Merge: MergeFile, Limits: im.limits}
 		err = loader.Load(ctx)
 	} else {
 		err = copyRows(ctx, src, w)
 	}
 	if EndedEarly(err) {
-		return done.Result, w.suggestKeepOrphans(err)
+		return done.Result, w.SuggestKeepOrphans(err)
 	}
-	return done.Result, errors.Join(err, done.remove())
+	return done.Result, errors.Join(err, done.Remove())
 }
 
 // choose returns the model and the target of the import, and checks the options that depend on them.
-func (im *Import) choose(notes io.Writer) (model, Target, error) {
+func (im *Import) choose(notes io.Writer) (Model, Target, error) {
 	model, target, err := chooseModel(im.Into, im.Metric, im.VectorColumn, notes)
 	isSQL := target.Kind == KindTable || target.Kind == KindDatabase
 	switch {
@@ -91,19 +91,19 @@ func (im *Import) choose(notes io.Writer) (model, Target, error) {
 }
 
 // copyRows imports a file that is not a dump.
-func copyRows(ctx context.Context, src *source, w *Writer) error {
-	if table, ok := w.model.(*sqlTable); ok {
+func copyRows(ctx context.Context, src *Input, w *Writer) error {
+	if table, ok := w.Model.(*sqlTable); ok {
 		if err := table.describe(ctx, w.Client); err != nil {
 			return err
 		}
-		if err := table.warnAboutKey(ctx, cluster{client: w.Client}); err != nil {
+		if err := table.warnAboutKey(ctx, Cluster{Client: w.Client}); err != nil {
 			return err
 		}
 	}
-	in, err := src.rows(w.checkpoint.idPrefix(), w.progress)
+	in, err := src.Rows(w.Checkpoint.IDPrefix(), w.Progress)
 	if err != nil {
 		return err
 	}
-	w.unit = src.unit
-	return w.copy(ctx, in)
+	w.Unit = src.Unit
+	return w.Copy(ctx, in)
 }

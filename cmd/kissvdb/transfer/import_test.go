@@ -82,9 +82,9 @@ func TestDeclaredTypes(t *testing.T) {
 // in different batches.
 func TestRepeatedIDs(t *testing.T) {
 	t.Parallel()
-	text := "id,item\n1,apple\n1,pear\n" + strings.Repeat(",none\n", batchRows) + "2,plum\n1,fig\n"
+	text := "id,item\n1,apple\n1,pear\n" + strings.Repeat(",none\n", BatchRows) + "2,plum\n1,fig\n"
 	done, report := importText(t, start(t), "doc/d", "a.csv", text, Import{})
-	if done != (Result{Written: 2, Replaced: 2, Rejected: batchRows}) ||
+	if done != (Result{Written: 2, Replaced: 2, Rejected: BatchRows}) ||
 		!mentions(report, "line 3 has the same id as line 2") || !mentions(report, "line 261 has the same id as line 3") {
 		t.Errorf("%+v\n%s", done, report)
 	}
@@ -95,7 +95,7 @@ func TestRepeatedIDs(t *testing.T) {
 func TestNewIDs(t *testing.T) {
 	t.Parallel()
 	c := start(t)
-	const rows = 2 * batchRows
+	const rows = 2 * BatchRows
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	io.WriteString(w, "name\n"+strings.Repeat("x\n", rows))
@@ -110,7 +110,7 @@ func TestNewIDs(t *testing.T) {
 	im.Bar = nil
 	for run := 1; run <= 2; run++ {
 		done, err := im.Run(t.Context())
-		if n := len(sorted(t, (&documents{"d"}).read(t.Context(), c))); err != nil || done.Written != rows || n != run*rows {
+		if n := len(sorted(t, (&Documents{"d"}).Read(t.Context(), c))); err != nil || done.Written != rows || n != run*rows {
 			t.Fatalf("run %d: %+v, %v; %d documents", run, done, err, n)
 		}
 	}
@@ -139,25 +139,25 @@ func readDocuments(t *testing.T, name, content string, o Options) (got, report s
 		t.Fatal(err)
 	}
 	var notes bytes.Buffer
-	src, err := openSource(path, nil, o, Target{Kind: KindDocuments}, &notes)
+	src, err := Open(path, nil, o, Target{Kind: KindDocuments}, &notes)
 	if err != nil {
 		return "", "", err
 	}
-	defer src.close()
-	var in rowReader
-	if err = src.prepareText(); err == nil {
-		in, err = src.rows("new", func() {})
+	defer src.Close()
+	var in Reader
+	if err = src.Prepare(); err == nil {
+		in, err = src.Rows("new", func() {})
 	}
 	for err == nil {
-		var r row
-		if r, err = in.next(); err != nil {
+		var r Row
+		if r, err = in.Next(); err != nil {
 			break
 		}
-		if r.err != nil {
-			fmt.Fprintf(&notes, "line %d: %v\n", r.line, r.err)
+		if r.Err != nil {
+			fmt.Fprintf(&notes, "line %d: %v\n", r.Line, r.Err)
 			continue
 		}
-		got += string(appendObject(nil, r.members)) + "\n"
+		got += string(AppendObject(nil, r.Members)) + "\n"
 	}
 	if err == io.EOF {
 		err = nil

@@ -66,9 +66,9 @@ type conversion struct {
 func (r conversion) value(cell string) (jsontext.Value, error) {
 	switch {
 	case !utf8.ValidString(cell):
-		return nil, fmt.Errorf("%s is not UTF-8", quote(cell))
+		return nil, fmt.Errorf("%s is not UTF-8", Quote(cell))
 	case r.columnType == typeText:
-		return quote(cell), nil
+		return Quote(cell), nil
 	case r.columnType == typeBoolean:
 		return parseBoolean(cell)
 	}
@@ -80,13 +80,13 @@ func (r conversion) value(cell string) (jsontext.Value, error) {
 	case r.columnType == typeNumber && (missing[cell] || value.Kind() == 'n'):
 		return nil, nil
 	case r.columnType == typeNumber:
-		return nil, fmt.Errorf("%s is not a number", quote(cell))
+		return nil, fmt.Errorf("%s is not a number", Quote(cell))
 	case value != nil:
 		return value, nil
 	case jsontext.Value(cell).IsValid():
 		return jsontext.Value(cell), nil
 	}
-	return nil, fmt.Errorf("%s is not a JSON value", quote(cell))
+	return nil, fmt.Errorf("%s is not a JSON value", Quote(cell))
 }
 
 // parseBoolean converts a cell of the kind boolean. It ignores case, because spreadsheets write TRUE and FALSE.
@@ -97,7 +97,7 @@ func parseBoolean(cell string) (jsontext.Value, error) {
 	case "f", "false", "0":
 		return jsontext.Value("false"), nil
 	}
-	return nil, fmt.Errorf("%s is not a boolean: t, f, true, false, 1 or 0", clip(quote(cell)))
+	return nil, fmt.Errorf("%s is not a boolean: t, f, true, false, 1 or 0", Clip(Quote(cell)))
 }
 
 // An inference chooses how the cells of each CSV column are converted. A column's type is taken from
@@ -142,7 +142,7 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, *ambi
 		// Warn about a non-numeric id among numeric ids, because it may belong to a row of totals.
 		if invalid := c.notations[decimalPoint].invalid; invalid.found() && !c.textual(decimalPoint) {
 			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: "+
-				"--types %[2]s=text confirms it\n", invalid.line, name, clip(invalid.cell))
+				"--types %[2]s=text confirms it\n", invalid.line, name, Clip(invalid.cell))
 		}
 		return conversion{columnType: typeText}, nil
 	case c.isText():

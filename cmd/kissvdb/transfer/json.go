@@ -10,14 +10,14 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// maxRecord is the maximum size of one record in a text file, in bytes. It is well above the nodes' default
+// MaxRecord is the maximum size of one record in a text file, in bytes. It is well above the nodes' default
 // limit for a request.
-const maxRecord = 64 << 20
+const MaxRecord = 64 << 20
 
 // newJSON returns a reader of JSON objects: one per line, in an array, or concatenated. A
 // single object may be a DataFrame; see expandFrame.
-func newJSON(text *bufio.Reader, keepIndex bool, notes io.Writer) (in rowReader, isFrame bool) {
-	head, _ := text.Peek(headBytes)
+func newJSON(text *bufio.Reader, keepIndex bool, notes io.Writer) (in Reader, isFrame bool) {
+	head, _ := text.Peek(HeadBytes)
 	lines := bytes.SplitN(bytes.TrimLeft(head, " \t\r\n"), []byte("\n"), 3)
 	array := bytes.HasPrefix(lines[0], []byte("["))
 	// Check the second line too, because a JSON Lines file may begin with a malformed line.
@@ -43,33 +43,33 @@ type jsonLines struct {
 	line int
 }
 
-func (j *jsonLines) next() (row, error) {
+func (j *jsonLines) Next() (Row, error) {
 	for {
 		j.line++
-		line, err := readLine(j.text)
+		line, err := ReadLine(j.text)
 		if err != nil {
 			if !errors.Is(err, io.EOF) {
 				err = fmt.Errorf("line %d: %w", j.line, err)
 			}
-			return row{}, err
+			return Row{}, err
 		}
 		if line = bytes.TrimSpace(line); len(line) == 0 {
 			continue
 		}
-		r := row{line: j.line}
-		r.members, r.err = parseObject(line)
-		r.err = simplifyJSONError(r.err)
+		r := Row{Line: j.line}
+		r.Members, r.Err = ParseObject(line)
+		r.Err = simplifyJSONError(r.Err)
 		return r, nil
 	}
 }
 
-// readLine returns the next line. It is valid until the next call.
-func readLine(text *bufio.Reader) ([]byte, error) {
+// ReadLine returns the next line. It is valid until the next call.
+func ReadLine(text *bufio.Reader) ([]byte, error) {
 	line, err := text.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
 		long := bytes.Clone(line)
 		for errors.Is(err, bufio.ErrBufferFull) {
-			if len(long) > maxRecord {
+			if len(long) > MaxRecord {
 				return nil, errTooLong
 			}
 			line, err = text.ReadSlice('\n')
@@ -83,7 +83,7 @@ func readLine(text *bufio.Reader) ([]byte, error) {
 	return line, err
 }
 
-var errTooLong = fmt.Errorf("has a record of more than %d MiB", maxRecord>>20)
+var errTooLong = fmt.Errorf("has a record of more than %d MiB", MaxRecord>>20)
 
 // simplifyJSONError strips the parser's internal details from a syntax error.
 func simplifyJSONError(err error) error {
@@ -106,10 +106,10 @@ type jsonValues struct {
 	open    bool
 }
 
-func (j *jsonValues) next() (row, error) {
+func (j *jsonValues) Next() (Row, error) {
 	if j.array && !j.open {
 		if _, err := j.decoder.ReadToken(); err != nil {
-			return row{}, j.wrap(err)
+			return Row{}, j.wrap(err)
 		}
 		j.open = true
 	}
@@ -120,21 +120,21 @@ func (j *jsonValues) next() (row, error) {
 		for j.decoder.StackDepth() > 0 {
 			j.feed.recordBytes = 0
 			if _, err := j.decoder.ReadToken(); err != nil {
-				return row{}, j.wrap(err)
+				return Row{}, j.wrap(err)
 			}
 		}
 		if _, err := j.decoder.ReadToken(); !errors.Is(err, io.EOF) {
-			return row{}, fmt.Errorf("line %d: there is more text after the array", j.line())
+			return Row{}, fmt.Errorf("line %d: there is more text after the array", j.line())
 		}
-		return row{}, io.EOF
+		return Row{}, io.EOF
 	}
-	r := row{line: j.line()}
+	r := Row{Line: j.line()}
 	var err error
-	if r.members, err = readObject(j.decoder); errors.Is(err, errNotObject) {
-		r.err, err = err, nil
+	if r.Members, err = ReadObject(j.decoder); errors.Is(err, ErrNotObject) {
+		r.Err, err = err, nil
 	}
 	if errors.Is(err, io.EOF) && !j.array {
-		return row{}, io.EOF
+		return Row{}, io.EOF
 	}
 	return r, j.wrap(err)
 }
@@ -163,7 +163,7 @@ type lineCounter struct {
 
 // Read implements io.Reader.
 func (c *lineCounter) Read(p []byte) (int, error) {
-	if c.recordBytes > maxRecord {
+	if c.recordBytes > MaxRecord {
 		return 0, errTooLong
 	}
 	n, err := c.Reader.Read(p)

@@ -18,13 +18,13 @@ type idLines struct {
 func newIDLines() idLines { return idLines{maphash.MakeSeed(), map[uint64]int{}} }
 
 // add records the id of r. If an earlier row had the same id, add returns that row's line and true.
-func (s idLines) add(r *row) (line int, replaces bool) {
-	if r.id == "" || r.line == 0 || r.err != nil {
+func (s idLines) add(r *Row) (line int, replaces bool) {
+	if r.ID == "" || r.Line == 0 || r.Err != nil {
 		return 0, false
 	}
-	hash := maphash.String(s.seed, r.id)
+	hash := maphash.String(s.seed, r.ID)
 	line, replaces = s.lines[hash]
-	s.lines[hash] = r.line
+	s.lines[hash] = r.Line
 	return line, replaces
 }
 
@@ -39,13 +39,13 @@ func hashID(id string) [16]byte {
 func (s idSet) has(id string) bool { return len(s) > 0 && s[hashID(id)] }
 
 // readIDs returns the ids of all items that already exist in the cluster at the import destination m.
-func readIDs(ctx context.Context, c *client.Client, m lister) (idSet, error) {
+func readIDs(ctx context.Context, c *client.Client, m Lister) (idSet, error) {
 	ids := idSet{}
-	for r, err := range m.read(ctx, c) {
+	for r, err := range m.Read(ctx, c) {
 		if err != nil {
 			return nil, err
 		}
-		ids[hashID(unquote(r.members[0].value))] = true
+		ids[hashID(Unquote(r.Members[0].Value))] = true
 	}
 	return ids, nil
 }

@@ -11,7 +11,7 @@ func TestTooManyColumns(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
 	var names, members []string
-	for i := range maxColumns + 1 {
+	for i := range MaxColumns + 1 {
 		names = append(names, fmt.Sprint("c", i))
 		members = append(members, fmt.Sprintf(`"c%d":1`, i))
 	}

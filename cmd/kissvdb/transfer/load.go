@@ -26,13 +26,13 @@ import (
 // script that depends on the cluster's tables is sent unchanged.
 
 const (
-	// maxScript is the size limit, in bytes, for a script that is sent as a single request and is therefore
+	// MaxScript is the size limit, in bytes, for a script that is sent as a single request and is therefore
 	// imported atomically.
-	maxScript = 8 << 20
-	// maxDump is the size limit for a generated dump that is sent as a single request. It is larger than
+	MaxScript = 8 << 20
+	// MaxDump is the size limit for a generated dump that is sent as a single request. It is larger than
 	// maxScript because a script is first run in a temporary database, whose dump can be longer than the
 	// script.
-	maxDump = maxScript + maxScript/4
+	MaxDump = MaxScript + MaxScript/4
 	// maxStatement is the nodes' limit for the text of a statement.
 	maxStatement = 2 << 20
 )
@@ -42,11 +42,11 @@ var errDumpTooLarge = errors.New("the dump does not fit in a request")
 // A Loader imports an SQL script or a SQLite file.
 type Loader struct {
 	*Writer
-	src *source
-	bar *bar
+	Input *Input
+	Bar   *Bar
 	// Merge copies those rows and objects of a file that the cluster lacks. It is called if SkipExisting is set.
-	Merge  func(context.Context, *sqliteFile, *Writer, *bar) error
-	limits scriptLimits // the zero value selects the defaults
+	Merge  func(context.Context, *File, *Writer, *Bar) error
+	Limits Limits // the zero value selects the defaults
 
 	// incomplete is the *sqldb.IncompleteError with which an otherwise successful import ends, or nil.
 	incomplete error
@@ -60,30 +60,30 @@ func (l *Loader) Load(ctx context.Context) (err error) {
 			_ = closer() // The files were only read, or are temporary.
 		}
 	}()
-	if l.src.Format == formatSQLite {
+	if l.Input.Format == SQLite {
 		err = l.withSchemaWarnings(ctx, l.loadSQLite)
 	} else {
-		err = explainForeignSQL(l.src, l.withSchemaWarnings(ctx, l.loadScript))
+		err = explainForeignSQL(l.Input, l.withSchemaWarnings(ctx, l.loadScript))
 	}
 	return cmp.Or(err, l.incomplete)
 }
 
 // loadSQLite imports a SQLite file.
 func (l *Loader) loadSQLite(ctx context.Context) error {
-	f, err := l.openSQLite(l.src.name(), "ro")
+	f, err := l.openSQLite(l.Input.Name(), "ro")
 	if err != nil {
 		return err
 	}
 	if err := l.checkExtensions(ctx, f); err != nil {
 		return err
 	}
-	objects, err := readSchema(ctx, f)
+	objects, err := ReadSchema(ctx, f)
 	if err != nil {
 		return err
 	}
-	l.incomplete = checkComplete(objects)
+	l.incomplete = CheckComplete(objects)
 	if l.SkipExisting {
-		return l.Merge(ctx, f, l.Writer, l.bar)
+		return l.Merge(ctx, f, l.Writer, l.Bar)
 	}
 	if err := l.sendDump(ctx, f); !errors.Is(err, errDumpTooLarge) {
 		return err
@@ -91,17 +91,17 @@ func (l *Loader) loadSQLite(ctx context.Context) error {
 	return l.sendParts(ctx, f)
 }
 
-func (l *Loader) openSQLite(path, mode string) (*sqliteFile, error) {
-	f, err := openSQLite(path, mode)
+func (l *Loader) openSQLite(path, mode string) (*File, error) {
+	f, err := OpenFile(path, mode)
 	if err == nil {
-		l.closers = append(l.closers, f.close)
+		l.closers = append(l.closers, f.Close)
 	}
 	return f, err
 }
 
 // loadScript imports a script, such as a dump.
 func (l *Loader) loadScript(ctx context.Context) error {
-	if err := refuseForeignDump(l.src); err != nil {
+	if err := refuseForeignDump(l.Input); err != nil {
 		return err
 	}
 	s, err := l.stage(ctx)
@@ -113,18 +113,18 @@ func (l *Loader) loadScript(ctx context.Context) error {
 			"needs a dump: a script that creates its tables, and runs without an error in an empty database")
 	case l.SkipExisting:
 		l.reportRejected(s)
-		return l.Merge(ctx, s.file, l.Writer, l.bar)
+		return l.Merge(ctx, s.file, l.Writer, l.Bar)
 	case s == nil:
 		return l.sendScript(ctx)
 	}
-	l.checkpoint.Staged = true
+	l.Checkpoint.Staged = true
 	if l.isSmall() {
 		err := l.sendDump(ctx, s.file)
 		switch {
 		case err == nil:
-			l.checkpoint.Written = s.statements
+			l.Checkpoint.Written = s.statements
 			return nil
-		case wasAborted(err):
+		case WasAborted(err):
 			return err
 		// The cluster has refused the dump of the temporary database, so try the original script. The
 		// script might rely on foreign key actions such as ON DELETE CASCADE, which were disabled in the
@@ -138,32 +138,32 @@ func (l *Loader) loadScript(ctx context.Context) error {
 			return err
 		// The dump is too large for one request, and its data violates a foreign key. Importing it in
 		// several transactions would fail partway, so send the original script in one request.
-		case !l.KeepOrphans && s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
+		case !l.KeepOrphans && s.file.Exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"):
 			return l.sendScript(ctx)
 		}
 	}
-	if l.checkpoint.Rows == 0 {
+	if l.Checkpoint.Rows == 0 {
 		l.reportRejected(s)
 	}
 	return l.sendParts(ctx, s.file)
 }
 
 func (l *Loader) reportRejected(s *staged) {
-	l.checkpoint.Rejected = len(s.rejected)
+	l.Checkpoint.Rejected = len(s.rejected)
 	for _, r := range s.rejected {
-		fmt.Fprintf(l.notes, "line %d: %v\n", r.line, r.err)
+		fmt.Fprintf(l.Notes, "line %d: %v\n", r.Line, r.Err)
 	}
 }
 
 // sendDump imports a file in one request, or returns errDumpTooLarge.
-func (l *Loader) sendDump(ctx context.Context, f *sqliteFile) error {
+func (l *Loader) sendDump(ctx context.Context, f *File) error {
 	var text strings.Builder
 	size := 0
-	err := encodeSQL(&text, func(yield func(dumpStatement, error) bool) {
-		for c, err := range dumpFile(ctx, f, false) {
-			c = dumpStatement{sql: c.text()}
-			size += len(c.sql)
-			if size > maxDump || len(c.sql) > maxStatement {
+	err := WriteScript(&text, func(yield func(Statement, error) bool) {
+		for c, err := range OfFile(ctx, f, false) {
+			c = Statement{SQL: c.Text()}
+			size += len(c.SQL)
+			if size > MaxDump || len(c.SQL) > maxStatement {
 				err = errDumpTooLarge
 			}
 			if !yield(c, err) {
@@ -178,17 +178,17 @@ func (l *Loader) sendDump(ctx context.Context, f *sqliteFile) error {
 }
 
 // sendParts imports a file in as many transactions as needed.
-func (l *Loader) sendParts(ctx context.Context, f *sqliteFile) error {
-	l.unit = "statement"
-	return l.copyAll(ctx, statementRows(dumpFile(ctx, f, true)))
+func (l *Loader) sendParts(ctx context.Context, f *File) error {
+	l.Unit = "statement"
+	return l.CopyAll(ctx, statementRows(OfFile(ctx, f, true)))
 }
 
 // statementRows wraps each statement in a row whose line is the statement's 1-based position.
-func statementRows(stmts iter.Seq2[dumpStatement, error]) iter.Seq2[row, error] {
-	return func(yield func(row, error) bool) {
+func statementRows(stmts iter.Seq2[Statement, error]) iter.Seq2[Row, error] {
+	return func(yield func(Row, error) bool) {
 		n := 0
 		for stmt, err := range stmts {
-			if n++; !yield(row{line: n, stmt: &stmt}, err) {
+			if n++; !yield(Row{Line: n, Statement: &stmt}, err) {
 				return
 			}
 		}
@@ -199,14 +199,14 @@ func (l *Loader) run(ctx context.Context, script string) error {
 	added := 0
 	if l.KeepOrphans {
 		// Replace the PRAGMA with which a dump begins, so that its statements keep their numbers.
-		rest, replaced := strings.CutPrefix(script, checkKeysLast+";")
-		if script = uncheckedKeys + ";" + rest; !replaced {
+		rest, replaced := strings.CutPrefix(script, CheckKeysLast+";")
+		if script = UncheckedKeys + ";" + rest; !replaced {
 			added = 1
 		}
 	}
-	done, err := withMaxTimeout(l.Client).Script(ctx, script, nil)
+	done, err := WithMaxTimeout(l.Client).Script(ctx, script, nil)
 	if err == nil {
-		l.checkpoint.Written = done.Statements - added
+		l.Checkpoint.Written = done.Statements - added
 	} else if refused, ok := errors.AsType[*client.Error](err); ok && added > 0 && refused.Code == client.ErrSQLite {
 		refused.Operation = max(refused.Operation-added, -1)
 		return fmt.Errorf("%w (--keep-orphans has added one statement before the script)", err)
@@ -216,9 +216,9 @@ func (l *Loader) run(ctx context.Context, script string) error {
 
 // staged is the result of running an SQL script in a temporary SQLite database.
 type staged struct {
-	file       *sqliteFile
+	file       *File
 	statements int
-	rejected   []row // INSERTs of a large script that violate a constraint
+	rejected   []Row // INSERTs of a large script that violate a constraint
 	// writesSchema is true for a dump of the sqlite3 shell that has virtual tables, and fills their shadow tables.
 	writesSchema bool
 }
@@ -227,13 +227,13 @@ type staged struct {
 // cluster unchanged, because it depends on existing tables or fails with an error that the cluster should
 // report.
 func (l *Loader) stage(ctx context.Context) (*staged, error) {
-	if l.checkpoint.resumed && !l.checkpoint.Staged {
+	if l.Checkpoint.Resumed && !l.Checkpoint.Staged {
 		return nil, nil
 	}
 	var existing *regexp.Regexp
-	if !l.checkpoint.resumed && !l.SkipExisting {
+	if !l.Checkpoint.Resumed && !l.SkipExisting {
 		var err error
-		if existing, err = namesPattern(ctx, cluster{client: l.Client}); err != nil {
+		if existing, err = namesPattern(ctx, Cluster{Client: l.Client}); err != nil {
 			return nil, err
 		}
 	}
@@ -252,11 +252,11 @@ func (l *Loader) stage(ctx context.Context) (*staged, error) {
 	if s.file, err = l.openSQLite(path, "rw"); err != nil {
 		return nil, err
 	}
-	objects, err := readSchema(ctx, s.file)
+	objects, err := ReadSchema(ctx, s.file)
 	if err != nil || len(objects) == 0 {
 		return nil, ctx.Err()
 	}
-	incomplete := checkComplete(objects)
+	incomplete := CheckComplete(objects)
 	if incomplete != nil && !s.writesSchema && !l.SkipExisting {
 		return nil, nil // The script has the text that the temporary database has not kept.
 	}
@@ -273,28 +273,28 @@ var (
 // the script creates or drops an object that exists in the cluster. The regular expression passed as
 // existing matches the names of the cluster's objects.
 func (l *Loader) runLocally(ctx context.Context, path string, existing *regexp.Regexp) (*staged, error) {
-	f, err := openSQLite(path, "rwc")
+	f, err := OpenFile(path, "rwc")
 	if err != nil {
 		return nil, err
 	}
-	defer f.close() //nolint:errcheck // the file is temporary, and is read again
-	f.conn.SetInterrupt(ctx)
+	defer f.Close() //nolint:errcheck // the file is temporary, and is read again
+	f.Conn.SetInterrupt(ctx)
 	const pragmas = "PRAGMA foreign_keys=OFF; PRAGMA synchronous=OFF; " +
 		"PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY"
-	if err := f.conn.Exec(pragmas); err != nil {
+	if err := f.Conn.Exec(pragmas); err != nil {
 		return nil, err
 	}
 	s, last := &staged{}, ""
 	failedCopy := false // whether a rejected statement was to copy rows, whose originals must then stay
-	for in := newScriptReader(l.src); ; s.statements++ {
-		r, err := in.next()
+	for in := newScriptReader(l.Input); ; s.statements++ {
+		r, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return nil, err
 		}
-		l.progress()
-		last = r.stmt.sql
+		l.Progress()
+		last = r.Statement.SQL
 		if hasNoEffect(last) {
 			continue
 		}
@@ -302,23 +302,23 @@ func (l *Loader) runLocally(ctx context.Context, path string, existing *regexp.R
 			return nil, nil
 		}
 		s.writesSchema = s.writesSchema || schemaInsert.MatchString(last)
-		r.err = f.exec(last)
+		r.Err = f.Exec(last)
 		switch {
-		case r.err == nil, fillsVocabulary(last, r.err):
-		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && !l.isSmall():
+		case r.Err == nil, fillsVocabulary(last, r.Err):
+		case errors.Is(r.Err, sqlite3.CONSTRAINT) && !r.Required() && !l.isSmall():
 			failedCopy = failedCopy || syntax.HasToken(last, "FROM")
-			s.rejected = append(s.rejected, row{line: r.line, err: r.err})
-		case errors.Is(r.err, sqlite3.FULL), errors.Is(r.err, sqlite3.IOERR):
-			return nil, fmt.Errorf("%s: %w", path, r.err)
-		case lacking(r.err) != "":
+			s.rejected = append(s.rejected, Row{Line: r.Line, Err: r.Err})
+		case errors.Is(r.Err, sqlite3.FULL), errors.Is(r.Err, sqlite3.IOERR):
+			return nil, fmt.Errorf("%s: %w", path, r.Err)
+		case lacking(r.Err) != "":
 			// The cluster will refuse the statement too, but its error does not name the object.
-			fmt.Fprintf(l.notes, "line %d: %s: %s\n", r.line, clip(last), lacking(r.err))
+			fmt.Fprintf(l.Notes, "line %d: %s: %s\n", r.Line, Clip(last), lacking(r.Err))
 			return nil, nil
 		default:
 			return nil, nil
 		}
 	}
-	if !f.conn.GetAutocommit() || verbOf(last) == syntax.VerbRollback {
+	if !f.Conn.GetAutocommit() || verbOf(last) == syntax.VerbRollback {
 		return nil, errUnfinished
 	}
 	return s, nil
@@ -326,9 +326,9 @@ func (l *Loader) runLocally(ctx context.Context, path string, existing *regexp.R
 
 // namesPattern returns a pattern that matches the name of any user-defined object in db, or nil if there
 // are no such objects.
-func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
-	names, err := queryTexts(ctx, db,
-		"SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'")
+func namesPattern(ctx context.Context, db DB) (*regexp.Regexp, error) {
+	names, err := QueryTexts(ctx, db,
+		"SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+InternalTable+"'")
 	if names == nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func TestAbortAndResume(t *testing.T) {
 		}
 		return nil
 	})
-	if err := <-ended; !wasAborted(err) {
+	if err := <-ended; !WasAborted(err) {
 		t.Fatalf("got %v, want an abort", err)
 	}
 	if _, err := c.Exec(ctx, "DROP TRIGGER endless"); err != nil {

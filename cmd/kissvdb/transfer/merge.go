@@ -20,55 +20,55 @@ import (
 // nothing to clean up except holding tables (see tableGroup).
 type merge struct {
 	*copier
-	file    *sqliteFile
-	objects []schemaObject         // the schema objects selected for copying
+	file    *File
+	objects []Object               // the schema objects selected for copying
 	tables  map[string]*mergeTable // the tables that have rows to copy, by name
 	extends bool                   // whether to add missing indexes and triggers to existing tables
 }
 
 // selectObjects returns the named tables and views of f with their indexes and triggers. If names is nil,
 // it returns all objects.
-func selectObjects(ctx context.Context, f *sqliteFile, names []string) ([]schemaObject, error) {
-	objects, err := readSchema(ctx, f, names...)
+func selectObjects(ctx context.Context, f *File, names []string) ([]Object, error) {
+	objects, err := ReadSchema(ctx, f, names...)
 	if err != nil {
 		return nil, err
 	}
 	objects = slices.DeleteFunc(objects, isSequenceTable)
-	return objects, fixQuotes(ctx, objects)
+	return objects, FixQuotes(ctx, objects)
 }
 
-func isSequenceTable(obj schemaObject) bool { return obj.name == sequenceTable }
+func isSequenceTable(obj Object) bool { return obj.Name == SequenceTable }
 
 // planMerge checks that the given objects of f are compatible with the cluster's schema, and returns a
 // merge that copies them.
-func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaObject) (*merge, error) {
+func planMerge(ctx context.Context, c *copier, f *File, objects []Object) (*merge, error) {
 	m := &merge{copier: c, file: f, objects: objects, tables: map[string]*mergeTable{}}
-	target, err := listSchema(ctx, cluster{client: c.Client}, "true")
+	target, err := ListSchema(ctx, Cluster{Client: c.Client}, "true")
 	if err != nil {
 		return nil, err
 	}
 	for _, obj := range m.objects {
-		existing := findObject(target, obj)
+		existing := FindObject(target, obj)
 		switch {
 		case existing == nil || isSameObject(existing, &obj):
-		case obj.kind == "table" || obj.kind == "view":
+		case obj.Kind == "table" || obj.Kind == "view":
 			return nil, conflict("sql/%s is a %s, but the cluster uses that name for a %s",
-				obj.name, obj.kind, existing.kind)
+				obj.Name, obj.Kind, existing.Kind)
 		default:
 			fmt.Fprintf(c.notes, "warning: sql/%s does not get its %s %s, because %s already uses that name\n",
-				obj.owner, obj.kind, obj.name, existing.owner)
+				obj.Owner, obj.Kind, obj.Name, existing.Owner)
 		}
-		if !obj.hasRows() {
+		if !obj.HasRows() {
 			continue
 		}
-		for _, parent := range obj.table.parents {
-			wanted := schemaObject{name: parent}
-			if !c.keepOrphans && findObject(m.objects, wanted) == nil && findObject(target, wanted) == nil {
+		for _, parent := range obj.Table.Parents {
+			wanted := Object{Name: parent}
+			if !c.keepOrphans && FindObject(m.objects, wanted) == nil && FindObject(target, wanted) == nil {
 				return nil, fmt.Errorf("sql/%s references sql/%s, which the cluster does not have: "+
-					"copy that too, or pass --keep-orphans", obj.name, parent)
+					"copy that too, or pass --keep-orphans", obj.Name, parent)
 			}
 		}
-		if m.tables[obj.name], err = newMergeTable(ctx, m, obj, existing); err != nil {
+		if m.tables[obj.Name], err = newMergeTable(ctx, m, obj, existing); err != nil {
 			return nil, err
 		}
 	}
@@ -77,27 +77,27 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaOb
 
 // isSameObject reports whether obj and other are of the same kind and belong to the same table. If they also
 // share a name, they are two versions of the same object.
-func isSameObject(obj, other *schemaObject) bool {
-	return obj.kind == other.kind && syntax.FoldName(obj.owner) == syntax.FoldName(other.owner)
+func isSameObject(obj, other *Object) bool {
+	return obj.Kind == other.Kind && syntax.FoldName(obj.Owner) == syntax.FoldName(other.Owner)
 }
 
-func drop(obj *schemaObject) client.Statement {
-	return client.Statement{SQL: "DROP " + obj.kind + " " + sqlite3.QuoteIdentifier(obj.name)}
+func drop(obj *Object) client.Statement {
+	return client.Statement{SQL: "DROP " + obj.Kind + " " + sqlite3.QuoteIdentifier(obj.Name)}
 }
 
 // run copies the tables, and calls report for each.
 func (m *merge) run(ctx context.Context, report func(name string, done Result)) error {
-	var tables []*schemaTable
+	var tables []*Table
 	var others []string // views, and tables without rows of their own
 	var late []string   // tables without rows of their own that would close another table to writes
 	for _, obj := range m.objects {
 		switch {
-		case obj.hasRows():
-			tables = append(tables, obj.table)
-		case obj.shadowsAny(m.objects):
-			late = append(late, obj.name)
-		case obj.kind == "table" || obj.kind == "view":
-			others = append(others, obj.name)
+		case obj.HasRows():
+			tables = append(tables, obj.Table)
+		case obj.ShadowsAny(m.objects):
+			late = append(late, obj.Name)
+		case obj.Kind == "table" || obj.Kind == "view":
+			others = append(others, obj.Name)
 		}
 	}
 	// First create the views and the tables that store no rows of their own, because the triggers of the
@@ -105,13 +105,13 @@ func (m *merge) run(ctx context.Context, report func(name string, done Result)) 
 	if _, err := m.exec(ctx, others); err != nil {
 		return err
 	}
-	for _, group := range m.file.groups(ctx, tables) {
+	for _, group := range m.file.Groups(ctx, tables) {
 		results, err := m.copyGroup(ctx, group)
 		if err != nil {
 			return err
 		}
-		for i, t := range group.tables {
-			report("sql/"+t.name, results[i])
+		for i, t := range group.Tables {
+			report("sql/"+t.Name, results[i])
 		}
 	}
 	if _, err := m.exec(ctx, late); err != nil {
@@ -126,17 +126,17 @@ func (m *merge) run(ctx context.Context, report func(name string, done Result)) 
 	return nil
 }
 
-func (m *merge) copyGroup(ctx context.Context, group tableGroup) (results []Result, err error) {
-	if group.held && !m.dryRun {
-		return m.copyHeld(ctx, group.tables)
+func (m *merge) copyGroup(ctx context.Context, group TableGroup) (results []Result, err error) {
+	if group.Held && !m.dryRun {
+		return m.copyHeld(ctx, group.Tables)
 	}
-	for _, t := range group.tables {
-		table := m.tables[t.name]
+	for _, t := range group.Tables {
+		table := m.tables[t.Name]
 		done, err := m.copy(ctx, table.set, table)
 		// A table's schema changes are normally applied together with a batch of its rows. If no row was
 		// written, apply them with an empty batch.
 		if err == nil && done.Written == 0 {
-			_, err = m.exec(ctx, []string{t.name})
+			_, err = m.exec(ctx, []string{t.Name})
 		}
 		if err != nil {
 			return nil, err
@@ -148,17 +148,17 @@ func (m *merge) copyGroup(ctx context.Context, group tableGroup) (results []Resu
 
 // copyHeld copies tables whose rows may reference later rows. It loads the rows into holding tables, which
 // have no constraints, and then moves them all to the real tables in one transaction.
-func (m *merge) copyHeld(ctx context.Context, tables []*schemaTable) (results []Result, err error) {
+func (m *merge) copyHeld(ctx context.Context, tables []*Table) (results []Result, err error) {
 	var names, drops []string
-	moves := []string{checkKeysLast}
+	moves := []string{CheckKeysLast}
 	for _, table := range tables {
-		t := m.tables[table.name]
-		holding := &schemaTable{name: "_import_rows_" + t.name, columns: t.sourceColumns()}
-		name := sqlite3.QuoteIdentifier(holding.name)
-		if _, err := m.exec(ctx, nil, "DROP TABLE IF EXISTS "+name, holding.create()); err != nil {
+		t := m.tables[table.Name]
+		holding := &Table{Name: "_import_rows_" + t.name, Columns: t.sourceColumns()}
+		name := sqlite3.QuoteIdentifier(holding.Name)
+		if _, err := m.exec(ctx, nil, "DROP TABLE IF EXISTS "+name, holding.Create()); err != nil {
 			return nil, err
 		}
-		done, err := m.copy(ctx, t.set, holdingTable{insert: holding.insert()})
+		done, err := m.copy(ctx, t.set, holdingTable{insert: holding.Insert()})
 		if err != nil {
 			return nil, err
 		}
@@ -175,19 +175,19 @@ func (m *merge) copyHeld(ctx context.Context, tables []*schemaTable) (results []
 	}
 	for i := range results {
 		skipped := results[i].Written - int(moved[1+i].RowsAffected)
-		results[i].add(Result{Written: -skipped, Skipped: skipped, Differing: skipped})
+		results[i].Add(Result{Written: -skipped, Skipped: skipped, Differing: skipped})
 	}
 	return results, nil
 }
 
 // holdingTable is the model that inserts rows into a staging table without constraints. See tableGroup.
 type holdingTable struct {
-	statements
+	Statements
 	insert string
 }
 
-func (h holdingTable) write(b *batch, r row) error {
-	b.statements = append(b.statements, (&dumpStatement{sql: h.insert, values: r.stmt.values}).statement())
+func (h holdingTable) Write(b *Batch, r Row) error {
+	b.Statements = append(b.Statements, (&Statement{SQL: h.insert, Values: r.Statement.Values}).Bound())
 	return nil
 }
 
@@ -197,34 +197,34 @@ func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]clie
 	if m.dryRun {
 		return nil, nil
 	}
-	b := &batch{frame: m.frame(names...), keepOrphans: m.keepOrphans}
+	b := &Batch{Frame: m.frame(names...), KeepOrphans: m.keepOrphans}
 	for _, sql := range sql {
-		b.statements = append(b.statements, client.Statement{SQL: sql})
+		b.Statements = append(b.Statements, client.Statement{SQL: sql})
 	}
-	err := b.commit(ctx, m.Client)
-	return b.results, err
+	err := b.Commit(ctx, m.Client)
+	return b.Results, err
 }
 
 // reindex rebuilds each external-content full-text index that was copied, or whose content table was
 // copied. Such an index is out of date, because the triggers that maintain it do not fire during the copy.
 func (m *merge) reindex(ctx context.Context) error {
-	target, err := listSchema(ctx, cluster{client: m.Client}, "type = 'table'")
+	target, err := ListSchema(ctx, Cluster{Client: m.Client}, "type = 'table'")
 	if err != nil {
 		return err
 	}
 	for _, existing := range target {
-		content := parseVirtual(existing.sql).externalContent()
-		copied := findObject(m.objects, existing)
-		stale := copied != nil && copied.table.fullText.rebuilds
-		if !stale && (copied != nil || findObject(m.objects, schemaObject{name: content}) != nil) {
-			if stale, err = canRebuild(ctx, cluster{client: m.Client}, existing); err != nil {
+		content := ParseVirtual(existing.SQL).ExternalContent()
+		copied := FindObject(m.objects, existing)
+		stale := copied != nil && copied.Table.FullText.Rebuilds
+		if !stale && (copied != nil || FindObject(m.objects, Object{Name: content}) != nil) {
+			if stale, err = CanRebuild(ctx, Cluster{Client: m.Client}, existing); err != nil {
 				return err
 			}
 		}
 		if content == "" || !stale {
 			continue
 		}
-		if _, err := m.exec(ctx, nil, rebuild(existing.name)); err != nil {
+		if _, err := m.exec(ctx, nil, Rebuild(existing.Name)); err != nil {
 			return err
 		}
 	}
@@ -233,16 +233,16 @@ func (m *merge) reindex(ctx context.Context) error {
 
 // MergeFile copies the rows and schema objects of f that the cluster does not have yet, and counts them in the
 // checkpoint of w. It implements import --skip-existing for dumps.
-func MergeFile(ctx context.Context, f *sqliteFile, w *Writer, bar *bar) error {
+func MergeFile(ctx context.Context, f *File, w *Writer, bar *Bar) error {
 	objects, err := selectObjects(ctx, f, nil)
 	if err != nil {
 		return err
 	}
-	c := &copier{Client: w.Client, keepOrphans: w.KeepOrphans, notes: w.notes, bar: bar}
+	c := &copier{Client: w.Client, keepOrphans: w.KeepOrphans, notes: w.Notes, bar: bar}
 	m, err := planMerge(ctx, c, f, objects)
 	if err != nil {
 		return err
 	}
 	m.extends = true
-	return m.run(ctx, func(_ string, done Result) { w.checkpoint.add(done) })
+	return m.run(ctx, func(_ string, done Result) { w.Checkpoint.Add(done) })
 }

@@ -24,18 +24,18 @@ type SchemaChange struct {
 // An objectChange creates or replaces a schema object in the cluster, using its definition in the source
 // file.
 type objectChange struct {
-	to   *schemaObject
-	from *schemaObject // the cluster's object that is replaced, or nil
+	to   *Object
+	from *Object // the cluster's object that is replaced, or nil
 }
 
 func (c objectChange) describe() []SchemaChange {
-	change := func(action string, obj *schemaObject) SchemaChange {
-		return SchemaChange{Part: "sql/" + c.to.owner, Action: action, Type: obj.kind, Name: obj.name}
+	change := func(action string, obj *Object) SchemaChange {
+		return SchemaChange{Part: "sql/" + c.to.Owner, Action: action, Type: obj.Kind, Name: obj.Name}
 	}
 	switch {
 	case c.from == nil:
 		return []SchemaChange{change("create", c.to)}
-	case syntax.FoldName(c.from.name) == syntax.FoldName(c.to.name):
+	case syntax.FoldName(c.from.Name) == syntax.FoldName(c.to.Name):
 		return []SchemaChange{change("replace", c.to)}
 	}
 	return []SchemaChange{change("drop", c.from), change("create", c.to)}
@@ -45,13 +45,13 @@ func (c objectChange) describe() []SchemaChange {
 // target is the cluster's current schema. Existing table definitions are never changed, and objects that
 // exist only in the cluster are kept. However, if the cluster has one of the file's triggers under another
 // name, that trigger is replaced, because its action would otherwise run twice.
-func (m *merge) differences(target []schemaObject) (changes []objectChange) {
+func (m *merge) differences(target []Object) (changes []objectChange) {
 	for i := range m.objects {
 		obj := &m.objects[i]
-		switch existing := findObject(target, *obj); {
+		switch existing := FindObject(target, *obj); {
 		case existing == nil:
 			changes = append(changes, objectChange{to: obj, from: m.findRenamed(target, obj)})
-		case isSameObject(existing, obj) && existing.sql != obj.sql && obj.kind != "table":
+		case isSameObject(existing, obj) && existing.SQL != obj.SQL && obj.Kind != "table":
 			changes = append(changes, objectChange{to: obj, from: existing})
 		}
 	}
@@ -60,9 +60,9 @@ func (m *merge) differences(target []schemaObject) (changes []objectChange) {
 
 // findRenamed returns the trigger in target that has the same definition as obj, but a name that does not
 // occur in the file. It returns nil if there is no such trigger.
-func (m *merge) findRenamed(target []schemaObject, obj *schemaObject) *schemaObject {
+func (m *merge) findRenamed(target []Object, obj *Object) *Object {
 	for i, other := range target {
-		if isRenamed(obj, &other) && findObject(m.objects, other) == nil {
+		if isRenamed(obj, &other) && FindObject(m.objects, other) == nil {
 			return &target[i]
 		}
 	}
@@ -70,12 +70,12 @@ func (m *merge) findRenamed(target []schemaObject, obj *schemaObject) *schemaObj
 }
 
 // isRenamed reports whether obj and other are triggers that differ only in name and formatting.
-func isRenamed(obj, other *schemaObject) bool {
-	if obj.kind != "trigger" || !isSameObject(obj, other) {
+func isRenamed(obj, other *Object) bool {
+	if obj.Kind != "trigger" || !isSameObject(obj, other) {
 		return false
 	}
 	const afterName = 3 // skips the tokens "CREATE TRIGGER <name>"
-	return slices.Equal(foldedTokens(obj.sql)[afterName:], foldedTokens(other.sql)[afterName:])
+	return slices.Equal(foldedTokens(obj.SQL)[afterName:], foldedTokens(other.SQL)[afterName:])
 }
 
 // foldedTokens returns the tokens of sql. Those that cannot be strings are converted to lowercase.
@@ -91,15 +91,15 @@ func foldedTokens(sql string) (tokens []string) {
 
 // allows reports whether the options of the merge permit the change c. Replacing an object requires
 // m.overwrite. Adding an object to an existing table requires m.overwrite or m.extends.
-func (m *merge) allows(target []schemaObject, c objectChange) bool {
-	ownerIsNew := findObject(target, schemaObject{name: c.to.owner}) == nil
+func (m *merge) allows(target []Object, c objectChange) bool {
+	ownerIsNew := FindObject(target, Object{Name: c.to.Owner}) == nil
 	return m.overwrite || c.from == nil && (ownerIsNew || m.extends)
 }
 
 // changes returns the schema changes that the merge will make, and prints a warning for each change that it
 // skips.
 func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error) {
-	target, err := listSchema(ctx, cluster{client: m.Client}, "true")
+	target, err := ListSchema(ctx, Cluster{Client: m.Client}, "true")
 	if err != nil {
 		return nil, err
 	}
@@ -121,20 +121,20 @@ func (m *merge) changes(ctx context.Context) (allowed []SchemaChange, err error)
 // warnOfOtherTriggers handles a change c that adds a trigger from the backup to a table. It warns if the
 // cluster has another trigger on that table that is not in the backup, because that trigger might be a newer
 // version of the added trigger. It does not warn about a trigger that one of the planned changes replaces.
-func (m *merge) warnOfOtherTriggers(target []schemaObject, all []objectChange, c objectChange) {
-	if c.from != nil || c.to.kind != "trigger" {
+func (m *merge) warnOfOtherTriggers(target []Object, all []objectChange, c objectChange) {
+	if c.from != nil || c.to.Kind != "trigger" {
 		return
 	}
 	for i, other := range target {
-		if isSameObject(c.to, &other) && findObject(m.objects, other) == nil && !replaces(all, &target[i]) {
+		if isSameObject(c.to, &other) && FindObject(m.objects, other) == nil && !replaces(all, &target[i]) {
 			fmt.Fprintf(m.notes, "warning: sql/%s gets the trigger %s, and keeps %s, which the backup lacks\n",
-				c.to.owner, c.to.name, other.name)
+				c.to.Owner, c.to.Name, other.Name)
 		}
 	}
 }
 
 // replaces reports whether any of the changes replaces the given object of the cluster.
-func replaces(changes []objectChange, existing *schemaObject) bool {
+func replaces(changes []objectChange, existing *Object) bool {
 	return slices.ContainsFunc(changes, func(c objectChange) bool { return c.from == existing })
 }
 
@@ -143,33 +143,33 @@ func replaces(changes []objectChange, existing *schemaObject) bool {
 // tables' triggers. The schema is read again for each batch, because other clients may change it.
 func (m *merge) frame(names ...string) func(context.Context) (before, after []client.Statement, err error) {
 	return func(ctx context.Context) (before, after []client.Statement, err error) {
-		target, err := listSchema(ctx, cluster{client: m.Client}, "true")
+		target, err := ListSchema(ctx, Cluster{Client: m.Client}, "true")
 		if err != nil {
 			return nil, nil, err
 		}
 		changes := slices.DeleteFunc(m.differences(target), func(c objectChange) bool {
-			return !hasName(names, c.to.owner) || !m.allows(target, c)
+			return !HasName(names, c.to.Owner) || !m.allows(target, c)
 		})
 		for i, existing := range target {
-			if existing.kind != "trigger" || !hasName(names, existing.owner) {
+			if existing.Kind != "trigger" || !HasName(names, existing.Owner) {
 				continue
 			}
 			before = append(before, drop(&existing))
 			if !replaces(changes, &target[i]) {
-				after = append(after, client.Statement{SQL: existing.sql})
+				after = append(after, client.Statement{SQL: existing.SQL})
 			}
 		}
 		for _, c := range changes {
-			if c.to.kind == "trigger" {
-				after = append(after, client.Statement{SQL: c.to.sql})
+			if c.to.Kind == "trigger" {
+				after = append(after, client.Statement{SQL: c.to.SQL})
 			} else {
 				before = append(before, c.statements()...)
 			}
 		}
 		for _, obj := range m.objects {
-			existing := cmp.Or(findObject(target, obj), &obj)
-			if obj.kind == "table" && hasName(names, obj.name) && autoincrement.MatchString(existing.sql) {
-				before = append(before, m.raiseSequence(ctx, obj.nameInFile(), existing.name)...)
+			existing := cmp.Or(FindObject(target, obj), &obj)
+			if obj.Kind == "table" && HasName(names, obj.Name) && autoincrement.MatchString(existing.SQL) {
+				before = append(before, m.raiseSequence(ctx, obj.NameInFile(), existing.Name)...)
 			}
 		}
 		return before, after, nil
@@ -182,12 +182,12 @@ func (c objectChange) statements() (all []client.Statement) {
 	if c.from != nil {
 		all = append(all, drop(c.from))
 	}
-	all = append(all, client.Statement{SQL: c.to.sql})
-	if c.to.table == nil {
+	all = append(all, client.Statement{SQL: c.to.SQL})
+	if c.to.Table == nil {
 		return all
 	}
-	for _, setting := range c.to.table.fullText.settings {
-		all = append(all, setting.statement())
+	for _, setting := range c.to.Table.FullText.Settings {
+		all = append(all, setting.Bound())
 	}
 	return all
 }
@@ -198,7 +198,7 @@ var autoincrement = regexp.MustCompile(`(?i)\bAUTOINCREMENT\b`)
 // least its value in the file, so that no id is reused. table is the name in the file, and target is the
 // name in the cluster.
 func (m *merge) raiseSequence(ctx context.Context, table, target string) []client.Statement {
-	for r, err := range m.file.query(ctx, "SELECT seq FROM "+sequenceTable+" WHERE name = "+literal(quote(table))) {
+	for r, err := range m.file.Query(ctx, "SELECT seq FROM "+SequenceTable+" WHERE name = "+Literal(Quote(table))) {
 		// An error means that the file has no sqlite_sequence, because none of its tables uses
 		// AUTOINCREMENT.
 		if err == nil {

@@ -15,7 +15,7 @@ import (
 // mergeTable implements the model interface for one table that a merge copies. Each row carries its column
 // values. The id of a row is its primary key, formatted as text.
 type mergeTable struct {
-	statements
+	Statements
 	tableShape
 	merge  *merge
 	source string // the table's name in the source file
@@ -39,23 +39,23 @@ type tableShape struct {
 }
 
 // readShape reads the columns and key of the table obj from db.
-func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape, err error) {
-	t := &schemaTable{name: obj.name}
-	if err := t.describe(ctx, db, obj.sql); err != nil {
+func readShape(ctx context.Context, db DB, obj Object) (s tableShape, err error) {
+	t := &Table{Name: obj.Name}
+	if err := t.Describe(ctx, db, obj.SQL); err != nil {
 		return s, err
 	}
-	s = tableShape{name: t.name, columns: t.columns, virtual: isVirtual(obj.sql)}
+	s = tableShape{name: t.Name, columns: t.Columns, virtual: IsVirtual(obj.SQL)}
 	if s.virtual {
 		s.key = s.columns[:1]
 		return s, nil
 	}
-	name := literal(quote(t.name))
-	s.key, err = queryTexts(ctx, db, "SELECT name FROM pragma_table_info("+name+") WHERE pk ORDER BY pk")
+	name := Literal(Quote(t.Name))
+	s.key, err = QueryTexts(ctx, db, "SELECT name FROM pragma_table_info("+name+") WHERE pk ORDER BY pk")
 	if err != nil {
 		return s, err
 	}
-	rowids, err := readRowids(ctx, db, t.name)
-	s.rowid = rowids[t.name].hiddenName()
+	rowids, err := ReadRowids(ctx, db, t.Name)
+	s.rowid = rowids[t.Name].HiddenName()
 	if s.rowid != "" {
 		s.columns = slices.Insert(s.columns, 0, s.rowid)
 		if s.key == nil {
@@ -71,18 +71,18 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 // newMergeTable returns the model for the table obj of the source file. existing is the cluster's table
 // with the same name, or nil. It is an error if the two tables are incompatible.
 func newMergeTable(
-	ctx context.Context, m *merge, obj schemaObject, existing *schemaObject,
+	ctx context.Context, m *merge, obj Object, existing *Object,
 ) (t *mergeTable, err error) {
-	t = &mergeTable{merge: m, source: obj.nameInFile(), exists: existing != nil}
-	if t.tableShape, err = readShape(ctx, m.file, schemaObject{name: t.source, sql: obj.sql}); err != nil {
+	t = &mergeTable{merge: m, source: obj.NameInFile(), exists: existing != nil}
+	if t.tableShape, err = readShape(ctx, m.file, Object{Name: t.source, SQL: obj.SQL}); err != nil {
 		return nil, err
 	}
-	t.name = obj.name
+	t.name = obj.Name
 	t.set = t.rowSet(ctx)
 	if existing == nil {
 		return t, nil
 	}
-	target, err := readShape(ctx, cluster{client: m.Client}, *existing)
+	target, err := readShape(ctx, Cluster{Client: m.Client}, *existing)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func newMergeTable(
 		return nil, conflict("sql/%s has another primary key in the cluster: %s", t.name, renameHint)
 	}
 	for _, column := range t.columns {
-		if !hasName(target.columns, column) {
+		if !HasName(target.columns, column) {
 			return nil, conflict("sql/%s lacks the column %s in the cluster: add it, or %s", t.name, column, renameHint)
 		}
 	}
@@ -124,7 +124,7 @@ func (s *tableShape) firstValueExists() string {
 func (t *mergeTable) insert() (before, after string) {
 	verb, values, rest := "INSERT OR ABORT", t.sourceColumns(), "true"
 	var updates []string
-	for _, column := range quoteNames(t.columns) {
+	for _, column := range QuoteNames(t.columns) {
 		updates = append(updates, column+"=excluded."+column)
 	}
 	if t.rowidMayChange() {
@@ -143,35 +143,35 @@ func (t *mergeTable) insert() (before, after string) {
 	case t.virtual:
 		rest = "NOT " + t.firstValueExists()
 	case t.merge.overwrite:
-		rest += " ON CONFLICT (" + strings.Join(quoteNames(t.key), ",") + ")" +
+		rest += " ON CONFLICT (" + strings.Join(QuoteNames(t.key), ",") + ")" +
 			" DO UPDATE SET " + strings.Join(updates, ",")
 	default:
-		rest += onConflictKeep
+		rest += OnConflictKeep
 	}
-	into := sqlite3.QuoteIdentifier(t.name) + "(" + strings.Join(quoteNames(t.columns), ",") + ")"
+	into := sqlite3.QuoteIdentifier(t.name) + "(" + strings.Join(QuoteNames(t.columns), ",") + ")"
 	return verb + " INTO " + into + " SELECT " + strings.Join(values, ",") + " FROM (", ") r WHERE " + rest
 }
 
-func (t *mergeTable) write(b *batch, r row) error {
-	b.frame = t.merge.frame(t.name)
-	return t.statements.write(b, r)
+func (t *mergeTable) Write(b *Batch, r Row) error {
+	b.Frame = t.merge.frame(t.name)
+	return t.Statements.Write(b, r)
 }
 
 // rowSet returns the rows of the table in the file.
 func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	set, file, table := &rowSet{name: "sql/" + t.name, model: t}, t.merge.file, sqlite3.QuoteIdentifier(t.source)
-	if count, err := queryTexts(ctx, file, "SELECT CAST(count(*) AS TEXT) FROM "+table); err == nil {
+	if count, err := QueryTexts(ctx, file, "SELECT CAST(count(*) AS TEXT) FROM "+table); err == nil {
 		set.size, _ = strconv.Atoi(count[0]) // the size is only used for the progress bar
 	}
-	scan, err := file.tableScan(ctx, t.source)
+	scan, err := file.TableScan(ctx, t.source)
 	if err != nil {
-		set.rows = func(yield func(row, error) bool) { yield(row{}, err) }
+		set.rows = func(yield func(Row, error) bool) { yield(Row{}, err) }
 		return set
 	}
-	query := "SELECT " + t.id(table) + "," + strings.Join(quoteNames(t.columns), ",") + " FROM " + scan
+	query := "SELECT " + t.id(table) + "," + strings.Join(QuoteNames(t.columns), ",") + " FROM " + scan
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
-		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.source))+
-			`) WHERE "table" = `+literal(quote(t.source))+" COLLATE NOCASE") {
+		!file.Exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+Literal(Quote(t.source))+
+			`) WHERE "table" = `+Literal(Quote(t.source))+" COLLATE NOCASE") {
 		// Copy the row with the highest key first. Other clients may insert rows during the copy, and SQLite
 		// generates their keys above the highest existing key. These new keys then cannot collide with the
 		// rows that are still to be copied.
@@ -179,14 +179,14 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 		query += " WHERE " + key + " IS " + highest + " UNION ALL " + query + " WHERE " + key + " IS NOT " + highest
 	}
 	before, after := t.insert()
-	set.rows = func(yield func(row, error) bool) {
-		for values, err := range file.query(ctx, query) {
+	set.rows = func(yield func(Row, error) bool) {
+		for values, err := range file.Query(ctx, query) {
 			if err != nil {
-				yield(row{}, err)
+				yield(Row{}, err)
 				return
 			}
-			stmt := &dumpStatement{sql: before, values: values[1:], suffix: after}
-			if !yield(row{id: unquote(values[0]), stmt: stmt}, nil) {
+			stmt := &Statement{SQL: before, Values: values[1:], Suffix: after}
+			if !yield(Row{ID: Unquote(values[0]), Statement: stmt}, nil) {
 				return
 			}
 		}
@@ -197,5 +197,5 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 // id returns an SQL expression that formats a row's key as text. table is the table's name or alias in the
 // query.
 func (s *tableShape) id(table string) string {
-	return "quote(" + table + "." + strings.Join(quoteNames(s.key), ") || ',' || quote("+table+".") + ")"
+	return "quote(" + table + "." + strings.Join(QuoteNames(s.key), ") || ',' || quote("+table+".") + ")"
 }

@@ -15,22 +15,22 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// A model converts between rows and one kind of data in the store: keys, documents, vectors or SQL.
-type model interface {
-	// prepare is called before each batch is written.
-	prepare(ctx context.Context, c *client.Client, batch []row) error
-	// write adds the operation that stores r to the batch b. If it returns an error, the row is rejected.
-	write(b *batch, r row) error
+// A Model converts between rows and one kind of data in the store: keys, documents, vectors or SQL.
+type Model interface {
+	// Prepare is called before each batch is written.
+	Prepare(ctx context.Context, c *client.Client, batch []Row) error
+	// Write adds the operation that stores r to the batch b. If it returns an error, the row is rejected.
+	Write(b *Batch, r Row) error
 }
 
-// A lister is a model whose rows can be read from the cluster.
-type lister interface {
-	// read yields all rows. If rows have ids, the id is the first member of each row.
-	read(ctx context.Context, c *client.Client) iter.Seq2[row, error]
+// A Lister is a model whose rows can be read from the cluster.
+type Lister interface {
+	// Read yields all rows. If rows have ids, the id is the first member of each row.
+	Read(ctx context.Context, c *client.Client) iter.Seq2[Row, error]
 }
 
-// A rowChecker is a model that warns about rows once they are written.
-type rowChecker interface{ checkWritten(r *row) }
+// A RowChecker is a model that warns about rows once they are written.
+type RowChecker interface{ CheckWritten(r *Row) }
 
 // expiry converts the value of an expires_at_ms field to a TTL option. expired reports whether that time
 // has already passed.
@@ -46,59 +46,59 @@ func expiry(value jsontext.Value) (options []client.PutOption, expired bool, err
 func timeLeft(value jsontext.Value) (time.Duration, error) {
 	ms, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("expires_at_ms must be in milliseconds since 1970, not %s", clip(value))
+		return 0, fmt.Errorf("expires_at_ms must be in milliseconds since 1970, not %s", Clip(value))
 	}
 	return time.Until(time.UnixMilli(ms)), nil
 }
 
-func appendExpiry(members []member, name string, at time.Time) []member {
+func appendExpiry(members []Member, name string, at time.Time) []Member {
 	if at.IsZero() {
 		return members
 	}
-	return append(members, newMember(name, strconv.AppendInt(nil, at.UnixMilli(), 10)))
+	return append(members, NewMember(name, strconv.AppendInt(nil, at.UnixMilli(), 10)))
 }
 
-// errExpired marks a row that has expired and is skipped.
-var errExpired = errors.New("expired")
+// ErrExpired marks a row that has expired and is skipped.
+var ErrExpired = errors.New("expired")
 
-// keys is the model of the key-value store.
-type keys struct{}
+// Keys is the model of the key-value store.
+type Keys struct{}
 
-// prepare implements Model.
-func (keys) prepare(context.Context, *client.Client, []row) error { return nil }
+// Prepare implements Model.
+func (Keys) Prepare(context.Context, *client.Client, []Row) error { return nil }
 
-// write implements Model.
-func (keys) write(b *batch, r row) error {
-	options, expired, err := expiry(r.take("expires_at_ms"))
+// Write implements Model.
+func (Keys) Write(b *Batch, r Row) error {
+	options, expired, err := expiry(r.Take("expires_at_ms"))
 	if err != nil {
 		return err
 	}
 	// Discard the revision that saved API responses contain, because the store assigns its own.
-	r.take("revision")
-	i := r.find("value")
+	r.Take("revision")
+	i := r.Find("value")
 	switch {
 	case i < 0:
 		return errors.New("has no value")
-	case len(r.members) > 1:
-		return fmt.Errorf("has %s beside the value: import such data as documents", r.members[max(1-i, 0)].name)
+	case len(r.Members) > 1:
+		return fmt.Errorf("has %s beside the value: import such data as documents", r.Members[max(1-i, 0)].Name)
 	case expired:
-		return errExpired
+		return ErrExpired
 	}
-	b.Put(r.id, r.members[i].value, b.options(options)...)
+	b.Put(r.ID, r.Members[i].Value, b.options(options)...)
 	return nil
 }
 
-// read implements Lister.
-func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
-	return func(yield func(row, error) bool) {
+// Read implements Lister.
+func (Keys) Read(ctx context.Context, c *client.Client) iter.Seq2[Row, error] {
+	return func(yield func(Row, error) bool) {
 		for item, err := range c.List(ctx, "") {
 			if strings.HasPrefix(item.Key, indexPrefix) || access.IsBookkeeping(item.Key) {
 				// The cluster maintains these keys itself. They hold only together with the rest of its data, so they are
 				// not exported.
 				continue
 			}
-			members := []member{newMember("key", quote(item.Key)), newMember("value", jsontext.Value(item.Value))}
-			if !yield(row{members: appendExpiry(members, "expires_at_ms", item.Expires)}, err) {
+			members := []Member{NewMember("key", Quote(item.Key)), NewMember("value", jsontext.Value(item.Value))}
+			if !yield(Row{Members: appendExpiry(members, "expires_at_ms", item.Expires)}, err) {
 				return
 			}
 		}
@@ -108,49 +108,49 @@ func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 // These prefixes begin the keys that hold the indexes of documents, and the documents.
 const (
 	indexPrefix    = "docidx:"
-	documentPrefix = "doc:"
+	DocumentPrefix = "doc:"
 )
 
-// documents implements the model interface for a document collection. Each row is one document.
-type documents struct{ name string }
+// Documents implements the model interface for a document collection. Each row is one document.
+type Documents struct{ Name string }
 
-// prepare implements Model.
-func (*documents) prepare(context.Context, *client.Client, []row) error { return nil }
+// Prepare implements Model.
+func (*Documents) Prepare(context.Context, *client.Client, []Row) error { return nil }
 
-// write implements Model.
-func (d *documents) write(b *batch, r row) error {
-	options, expired, err := expiry(r.take(expiryMember))
+// Write implements Model.
+func (d *Documents) Write(b *Batch, r Row) error {
+	options, expired, err := expiry(r.Take(ExpiryMember))
 	if err != nil {
 		return err
 	}
 	if expired {
-		return errExpired
+		return ErrExpired
 	}
 	options = b.options(options)
-	whole := r.find(wholeMember)
+	whole := r.Find(WholeMember)
 	switch {
 	case whole < 0:
-		b.PutDocument(d.name, r.id, jsontext.Value(appendObject(nil, r.members)), options...)
-	case len(r.members) > 1:
-		return fmt.Errorf("has other members beside %s, which is the whole document", wholeMember)
+		b.PutDocument(d.Name, r.ID, jsontext.Value(AppendObject(nil, r.Members)), options...)
+	case len(r.Members) > 1:
+		return fmt.Errorf("has other members beside %s, which is the whole document", WholeMember)
 	default:
-		b.PutDocument(d.name, r.id, r.members[whole].value, options...)
+		b.PutDocument(d.Name, r.ID, r.Members[whole].Value, options...)
 	}
 	return nil
 }
 
-// read implements Lister.
-func (d *documents) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
-	prefix := documentPrefix + d.name + ":"
-	return func(yield func(row, error) bool) {
+// Read implements Lister.
+func (d *Documents) Read(ctx context.Context, c *client.Client) iter.Seq2[Row, error] {
+	prefix := DocumentPrefix + d.Name + ":"
+	return func(yield func(Row, error) bool) {
 		for item, err := range c.List(ctx, prefix) {
 			if err != nil {
-				yield(row{}, err)
+				yield(Row{}, err)
 				return
 			}
-			members := []member{newMember(idMember, quote(strings.TrimPrefix(item.Key, prefix)))}
-			members = appendExpiry(members, expiryMember, item.Expires)
-			if !yield(row{members: append(members, documentMembers(item.Value)...)}, nil) {
+			members := []Member{NewMember(IDMember, Quote(strings.TrimPrefix(item.Key, prefix)))}
+			members = appendExpiry(members, ExpiryMember, item.Expires)
+			if !yield(Row{Members: append(members, documentMembers(item.Value)...)}, nil) {
 				return
 			}
 		}
@@ -159,32 +159,32 @@ func (d *documents) read(ctx context.Context, c *client.Client) iter.Seq2[row, e
 
 // documentMembers returns the fields of doc for export. If they would not survive being imported again, it
 // returns a single "_doc" member that wraps the whole document.
-func documentMembers(doc []byte) []member {
-	members, err := parseObject(doc)
+func documentMembers(doc []byte) []Member {
+	members, err := ParseObject(doc)
 	for _, m := range members {
-		reserved := findColumn([]string{idMember, wholeMember, expiryMember}, m.name) >= 0
-		if reserved || m.name != strings.TrimSpace(m.name) || m.name == "" {
+		reserved := FindColumn([]string{IDMember, WholeMember, ExpiryMember}, m.Name) >= 0
+		if reserved || m.Name != strings.TrimSpace(m.Name) || m.Name == "" {
 			err = errors.New("the field name would not survive an import")
 		}
 	}
 	if err != nil {
-		return []member{newMember(wholeMember, doc)}
+		return []Member{NewMember(WholeMember, doc)}
 	}
 	return members
 }
 
-// statements implements the model interface for the whole SQL database. Each "row" of this model is one
+// Statements implements the model interface for the whole SQL database. Each "row" of this model is one
 // statement of an SQL dump.
-type statements struct{}
+type Statements struct{}
 
-// prepare implements Model.
-func (statements) prepare(context.Context, *client.Client, []row) error { return nil }
+// Prepare implements Model.
+func (Statements) Prepare(context.Context, *client.Client, []Row) error { return nil }
 
-// write implements Model.
-func (statements) write(b *batch, r row) error {
-	b.statements = append(b.statements, r.stmt.statement())
-	for _, sql := range r.stmt.then {
-		b.statements = append(b.statements, client.Statement{SQL: sql})
+// Write implements Model.
+func (Statements) Write(b *Batch, r Row) error {
+	b.Statements = append(b.Statements, r.Statement.Bound())
+	for _, sql := range r.Statement.Then {
+		b.Statements = append(b.Statements, client.Statement{SQL: sql})
 	}
 	return nil
 }

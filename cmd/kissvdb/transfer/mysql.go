@@ -45,7 +45,7 @@ func (r *recordReader) readEscaped() (record, error) {
 func (r *recordReader) joinEscapedLines() (string, error) {
 	first := r.line + 1
 	var joined strings.Builder
-	for joined.Len() <= maxRecord {
+	for joined.Len() <= MaxRecord {
 		line, err := r.nextLine()
 		if errors.Is(err, io.EOF) && joined.Len() > 0 {
 			return joined.String(), nil
@@ -101,7 +101,7 @@ func (s *outfileSyntax) add(r record, names []string) {
 	if s.values == nil {
 		s.values = make([]int, len(names))
 		s.quoted = make([]int, len(names))
-		isData := func(c cell) bool { return !hasName(names, strings.TrimSpace(c.raw)) }
+		isData := func(c cell) bool { return !HasName(names, strings.TrimSpace(c.raw)) }
 		if !slices.ContainsFunc(r.cells, isData) {
 			s.header = r.line
 		}
@@ -170,7 +170,7 @@ func (h *mysqlHint) add(r record) {
 		case c.raw == "" && len(r.cells) > 1:
 			h.difference = fmt.Sprintf("line %d: an empty cell is read as a missing value, not as empty text", r.line)
 		case strings.Contains(c.raw, `\`):
-			h.difference = fmt.Sprintf("line %d: the backslash in %s is read as text, not as an escape", r.line, clip(c.raw))
+			h.difference = fmt.Sprintf("line %d: the backslash in %s is read as text, not as an escape", r.line, Clip(c.raw))
 		}
 	}
 }

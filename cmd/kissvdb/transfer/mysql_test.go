@@ -4,8 +4,8 @@ import "testing"
 
 func TestMySQLDialect(t *testing.T) {
 	t.Parallel()
-	my := Import{Options: Options{Dialect: dialectMySQL}}
-	latin := Import{Options: Options{Dialect: dialectMySQL, Encoding: "latin1"}}
+	my := Import{Options: Options{Dialect: DialectMySQL}}
+	latin := Import{Options: Options{Dialect: DialectMySQL, Encoding: "latin1"}}
 	const two = "a TEXT DEFAULT 'x', b TEXT DEFAULT 'x'"
 	runTableCases(t, []tableCase{
 		{"NULL and empty text", two, "\\N\t\n\t\n\\\\N\ta\\N\n", `[null ""]["" ""]["\\N" "aN"]`, "", my},
@@ -26,8 +26,8 @@ func TestMySQLDialect(t *testing.T) {
 		{"an encoding and bytes", "a BLOB", "\xf1\n", "", "USING utf8mb4", latin},
 		{"UTF-16", "a TEXT", "\xff\xfex\x00\n\x00", `["x"]`, "", my},
 		{"no names", "", "1\n", "sqlite_error: no such table: t", "--columns: is required", my},
-		{"a new table", "", "007\t1e30\n", `["007" 1e+30]`, "Column b has no", Import{Options: Options{Dialect: dialectMySQL, Columns: "a,b"}}},
-		{"options", two, "1\\,2,NULL\n", `[null "1,2"]`, "", Import{Options: Options{Dialect: dialectMySQL, Columns: "b,a", Delimiter: ",", Null: "NULL"}}},
+		{"a new table", "", "007\t1e30\n", `["007" 1e+30]`, "Column b has no", Import{Options: Options{Dialect: DialectMySQL, Columns: "a,b"}}},
+		{"options", two, "1\\,2,NULL\n", `[null "1,2"]`, "", Import{Options: Options{Dialect: DialectMySQL, Columns: "b,a", Delimiter: ",", Null: "NULL"}}},
 		{"a header", two, "a\tB\n", `["a" "B"]`, "--skip-lines 1", my},
 		{"CRLF", two, "1\t2\r\n3\t4", `["1" "2\r"]["3" "4"]`, "CRLF", my},
 		{"enclosed cells", two, "1\t\"2\"\n", `["1" "\"2\""]`, "ENCLOSED BY", my},

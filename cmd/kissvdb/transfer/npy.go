@@ -20,8 +20,8 @@ import (
 // Each row is a vector. Ids and metadata are in a sidecar file, with one line per row.
 // Without that file, the ids are the row numbers, from 0.
 
-// sidecarSuffix is appended to the array's file name to name its sidecar.
-const sidecarSuffix = ".jsonl"
+// SidecarSuffix is appended to the array's file name to name its sidecar.
+const SidecarSuffix = ".jsonl"
 
 const (
 	npyMagic     = "\x93NUMPY"
@@ -86,7 +86,7 @@ func parseNPYHeader(header string) (*npyShape, error) {
 	}
 	if shape.size, shape.value = npyType(fields["descr"]); shape.value == nil {
 		return nil, fmt.Errorf("the array has values of type %s: save it with astype('float32')",
-			quote(fields["descr"]))
+			Quote(fields["descr"]))
 	}
 	return shape, nil
 }
@@ -143,7 +143,7 @@ type npyRows struct {
 	sidecar *jsonLines // the file with ids and metadata, or nil
 }
 
-func openNPY(src *source) (*npyRows, error) {
+func openNPY(src *Input) (*npyRows, error) {
 	values := src.bytes()
 	shape, err := readNPYHeader(values)
 	if err != nil {
@@ -151,53 +151,53 @@ func openNPY(src *source) (*npyRows, error) {
 	}
 	n := &npyRows{shape: shape, buffer: make([]byte, shape.columns*int64(shape.size))}
 	if shape.columnMajor && shape.columns > 0 {
-		stored := io.NewSectionReader(src.file, src.read, src.size-src.read)
+		stored := io.NewSectionReader(src.file, src.BytesRead, src.Size-src.BytesRead)
 		if stored.Size()/int64(len(n.buffer)) < shape.rows {
 			return nil, errors.New("the file is cut off")
 		}
-		values = &counter{&transposer{stored: stored, shape: shape, step: transposeBytes}, &src.read}
+		values = &counter{&transposer{stored: stored, shape: shape, step: transposeBytes}, &src.BytesRead}
 	}
-	n.values = bufio.NewReaderSize(values, headBytes)
-	if sidecar, err := os.Open(src.path + sidecarSuffix); err == nil {
+	n.values = bufio.NewReaderSize(values, HeadBytes)
+	if sidecar, err := os.Open(src.path + SidecarSuffix); err == nil {
 		src.closers = append(src.closers, sidecar.Close)
-		n.sidecar = &jsonLines{text: bufio.NewReaderSize(sidecar, headBytes)}
+		n.sidecar = &jsonLines{text: bufio.NewReaderSize(sidecar, HeadBytes)}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	return n, nil
 }
 
-func (n *npyRows) next() (row, error) {
+func (n *npyRows) Next() (Row, error) {
 	if n.row == n.shape.rows {
 		if n.sidecar != nil {
-			if _, err := n.sidecar.next(); !errors.Is(err, io.EOF) {
-				return row{}, errors.Join(err, fmt.Errorf("%s has more lines than the array has rows", sidecarSuffix))
+			if _, err := n.sidecar.Next(); !errors.Is(err, io.EOF) {
+				return Row{}, errors.Join(err, fmt.Errorf("%s has more lines than the array has rows", SidecarSuffix))
 			}
 		}
-		return row{}, io.EOF
+		return Row{}, io.EOF
 	}
 	if _, err := io.ReadFull(n.values, n.buffer); err != nil {
-		return row{}, fmt.Errorf("row %d: the file is cut off: %w", n.row, err)
+		return Row{}, fmt.Errorf("row %d: the file is cut off: %w", n.row, err)
 	}
-	r := row{line: int(n.row)}
+	r := Row{Line: int(n.row)}
 	if n.sidecar == nil {
-		r.id = strconv.FormatInt(n.row, 10)
+		r.ID = strconv.FormatInt(n.row, 10)
 	} else {
-		other, err := n.sidecar.next()
+		other, err := n.sidecar.Next()
 		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%s has fewer lines than the array has rows", sidecarSuffix)
+			err = fmt.Errorf("%s has fewer lines than the array has rows", SidecarSuffix)
 		}
 		if err != nil {
-			return row{}, err
+			return Row{}, err
 		}
-		r.members, r.err = other.members, other.err
+		r.Members, r.Err = other.Members, other.Err
 	}
 	vector := make([]float32, n.shape.columns)
 	for i := range vector {
 		vector[i] = float32(n.shape.value(n.buffer[i*n.shape.size:]))
 	}
 	n.row++
-	r.vector = vector
+	r.Vector = vector
 	return r, nil
 }
 
@@ -247,9 +247,9 @@ func (t *transposer) fill() error {
 	return nil
 }
 
-// encodeNPY writes the vectors to f as an array, and the other members to sidecar.
-func encodeNPY(f *os.File, sidecar io.Writer, data iter.Seq2[row, error]) error {
-	out, lines := bufio.NewWriterSize(f, headBytes), bufio.NewWriterSize(sidecar, headBytes)
+// EncodeNPY writes the vectors to f as an array, and the other members to sidecar.
+func EncodeNPY(f *os.File, sidecar io.Writer, data iter.Seq2[Row, error]) error {
+	out, lines := bufio.NewWriterSize(f, HeadBytes), bufio.NewWriterSize(sidecar, HeadBytes)
 	_, _ = out.Write(make([]byte, npyHeader)) // a write error is reported by a later Write or Flush
 	rows, columns := 0, 0
 	var buffer []byte
@@ -257,15 +257,15 @@ func encodeNPY(f *os.File, sidecar io.Writer, data iter.Seq2[row, error]) error 
 		if err != nil {
 			return err
 		}
-		rows, columns = rows+1, len(r.vector)
+		rows, columns = rows+1, len(r.Vector)
 		buffer = buffer[:0]
-		for _, x := range r.vector {
+		for _, x := range r.Vector {
 			buffer = binary.LittleEndian.AppendUint32(buffer, math.Float32bits(x))
 		}
 		if _, err := out.Write(buffer); err != nil {
 			return err
 		}
-		if _, err := lines.Write(append(appendObject(buffer[:0], r.members), '\n')); err != nil {
+		if _, err := lines.Write(append(AppendObject(buffer[:0], r.Members), '\n')); err != nil {
 			return err
 		}
 	}

@@ -77,7 +77,7 @@ func fitsSQL(number string) bool {
 	}
 	x, _ := strconv.ParseFloat(number, 64) // returns infinity if the number is out of range
 	if math.IsInf(x, 0) {
-		return strings.TrimPrefix(number, "-") == infinite
+		return strings.TrimPrefix(number, "-") == Infinite
 	}
 	significant := func(number string) string {
 		mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")

@@ -27,10 +27,10 @@ type Options struct {
 	ExtendedJSON bool   // convert MongoDB's Extended JSON to plain values
 }
 
-// openSource opens the file at path, or stdin if path is "-", and determines its format. Standard input, a pipe or the
+// Open opens the file at path, or stdin if path is "-", and determines its format. Standard input, a pipe or the
 // content of a compressed file is first copied to a temporary file. notes receives notes and warnings.
-func openSource(path string, stdin io.Reader, options Options, target Target, notes io.Writer) (*source, error) {
-	s := &source{path: path, options: options, target: target, notes: notes, unit: "line"}
+func Open(path string, stdin io.Reader, options Options, target Target, notes io.Writer) (*Input, error) {
+	s := &Input{path: path, options: options, target: target, notes: notes, Unit: "line"}
 	err := s.open(path, stdin)
 	if err == nil {
 		err = s.unpack()
@@ -42,51 +42,51 @@ func openSource(path string, stdin io.Reader, options Options, target Target, no
 		s.Format, err = s.chooseFormat()
 	}
 	if err != nil {
-		s.close()
+		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
 // chooseFormat returns the format of the file. A dialect implies CSV if nothing else tells the format.
-func (s *source) chooseFormat() (format, error) {
-	if s.options.Dialect != "" && s.options.Dialect != dialectPostgres && s.options.Dialect != dialectMySQL {
-		return "", usage.Invalidf("--dialect", "must be %s or %s, not %q", dialectPostgres, dialectMySQL, s.options.Dialect)
+func (s *Input) chooseFormat() (Format, error) {
+	if s.options.Dialect != "" && s.options.Dialect != DialectPostgres && s.options.Dialect != DialectMySQL {
+		return "", usage.Invalidf("--dialect", "must be %s or %s, not %q", DialectPostgres, DialectMySQL, s.options.Dialect)
 	}
 	f, err := s.detectFormat(s.options.Format)
 	if s.options.Dialect != "" && s.options.Format == "" && (err != nil || s.path == "-") {
-		return s.detectFormat(string(formatCSV))
+		return s.detectFormat(string(CSV))
 	}
 	return f, err
 }
 
-// prepareText checks that the options suit the format, and sets the encoding of a text file and the lines to skip.
+// Prepare checks that the options suit the format, and sets the encoding of a text file and the lines to skip.
 // It must be called before the file is read.
-func (s *source) prepareText() error {
-	if s.Format != formatJSON && s.Format != formatJSONLines && (s.options.Records != "" || s.options.ExtendedJSON) {
+func (s *Input) Prepare() error {
+	if s.Format != JSON && s.Format != JSONLines && (s.options.Records != "" || s.options.ExtendedJSON) {
 		return usage.Invalid("--records, --extended-json", "are for JSON")
 	}
-	if s.Format != formatCSV && s.Format != formatTSV && (s.options.Dialect != "" || s.options.SkipLines > 0) {
+	if s.Format != CSV && s.Format != TSV && (s.options.Dialect != "" || s.options.SkipLines > 0) {
 		return usage.Invalid("--dialect, --skip-lines", "are for csv and tsv, but the --format is "+string(s.Format))
 	}
-	if s.Format == formatNPY || s.Format == formatSQLite {
+	if s.Format == NPY || s.Format == SQLite {
 		return nil
 	}
 	s.skipLines = s.options.SkipLines
 	s.exact = s.options.Dialect != ""
-	s.binary = s.options.Dialect == dialectMySQL
+	s.binary = s.options.Dialect == DialectMySQL
 	if err := s.setEncoding(s.options.Encoding, s.notes); err != nil {
 		return err
 	}
-	if _, err := s.text().Peek(1); s.options.SkipLines > 0 && errors.Is(err, io.EOF) {
+	if _, err := s.Text().Peek(1); s.options.SkipLines > 0 && errors.Is(err, io.EOF) {
 		return usage.Invalidf("--skip-lines", "the file has nothing after line %d", s.options.SkipLines)
 	}
 	return nil
 }
 
-// rows returns the rows of the file, with their ids. With the option NewIDs, the ids begin with idPrefix. rows calls
+// Rows returns the rows of the file, with their ids. With the option NewIDs, the ids begin with idPrefix. rows calls
 // progress periodically while it scans the file.
-func (s *source) rows(idPrefix string, progress func()) (in rowReader, err error) {
+func (s *Input) Rows(idPrefix string, progress func()) (in Reader, err error) {
 	ids := &idReader{names: s.target.Kind.ids(), stripsID: s.target.Kind.stripsID}
 	if s.options.NewIDs {
 		ids.names, ids.prefix = nil, idPrefix
@@ -94,10 +94,10 @@ func (s *source) rows(idPrefix string, progress func()) (in rowReader, err error
 		ids.names = []string{s.options.IDColumn}
 	}
 	switch s.Format {
-	case formatNPY:
-		s.unit = "row"
+	case NPY:
+		s.Unit = "row"
 		in, err = openNPY(s)
-	case formatJSON, formatJSONLines:
+	case JSON, JSONLines:
 		in, err = s.openJSON(ids.names != nil)
 	default:
 		in, err = s.openTable(ids, progress)
@@ -105,12 +105,12 @@ func (s *source) rows(idPrefix string, progress func()) (in rowReader, err error
 	if err != nil || s.target.Kind.ids() == nil {
 		return in, err
 	}
-	ids.rowReader = in
+	ids.Reader = in
 	return ids, nil
 }
 
 // openJSON returns the rows of a JSON file. needsID says whether they must have ids.
-func (s *source) openJSON(needsID bool) (in rowReader, err error) {
+func (s *Input) openJSON(needsID bool) (in Reader, err error) {
 	if s.options.Delimiter+s.options.Decimal+s.options.Quotes+s.options.Columns+s.options.Types+s.options.Null != "" {
 		return nil, usage.Invalid("--delimiter, --decimal, --quotes, --columns, --types, --null",
 			"are for tables, not for JSON")
@@ -122,15 +122,15 @@ func (s *source) openJSON(needsID bool) (in rowReader, err error) {
 	var isFrame bool
 	if path != "" {
 		in, err = openRecords(s, path)
-	} else if in, isFrame = newJSON(s.text(), s.options.IDColumn == indexMember, s.notes); isFrame {
-		s.unit = "row"
+	} else if in, isFrame = newJSON(s.Text(), s.options.IDColumn == indexMember, s.notes); isFrame {
+		s.Unit = "row"
 	}
-	return &extendedRows{rowReader: in, convert: s.options.ExtendedJSON, notes: s.notes}, err
+	return &extendedRows{Reader: in, convert: s.options.ExtendedJSON, notes: s.notes}, err
 }
 
 // openTable returns a reader for the rows of a CSV or TSV file, and configures ids to use the file's id
 // column.
-func (s *source) openTable(ids *idReader, progress func()) (rowReader, error) {
+func (s *Input) openTable(ids *idReader, progress func()) (Reader, error) {
 	o := &tableOptions{
 		delimiter: s.options.Delimiter, decimal: s.options.Decimal, quotes: s.options.Quotes,
 		columnNames: splitNames(s.options.Columns), plain: s.options.Plain, null: s.options.Null, skipLines: s.options.SkipLines,
@@ -146,13 +146,13 @@ func (s *source) openTable(ids *idReader, progress func()) (rowReader, error) {
 	if o.types, err = parseTypes(s.options.Types); err != nil {
 		return nil, err
 	}
-	if s.Format == formatTSV && o.delimiter == "" {
+	if s.Format == TSV && o.delimiter == "" {
 		o.delimiter = "\t"
 	}
 	t := &table{tableOptions: o, src: s}
 	var in tableReader = t
 	if s.options.Dialect != "" {
-		t.dialect.escapes = s.options.Dialect == dialectMySQL
+		t.dialect.escapes = s.options.Dialect == DialectMySQL
 		in = &exactTable{table: t, kind: s.target.Kind}
 	}
 	if err := in.open(); err != nil {

@@ -28,20 +28,20 @@ func TestVectorsOfOtherPrograms(t *testing.T) {
 		`{"_id":{"$numberLong":"12"},"vector":[1]}`:        `12 [1] null`,
 		`{"_id":{"$numberInt":"13"},"vector":[1]}`:         `13 [1] null`,
 	} {
-		src, err := openSource("-", strings.NewReader(text), Options{}, Target{Kind: KindVectors}, io.Discard)
+		src, err := Open("-", strings.NewReader(text), Options{}, Target{Kind: KindVectors}, io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer src.close()
-		in, err := src.rows("", func() {})
+		defer src.Close()
+		in, err := src.Rows("", func() {})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := in.next()
-		if err = errors.Join(err, r.err); err != nil {
+		r, err := in.Next()
+		if err = errors.Join(err, r.Err); err != nil {
 			t.Fatal(err)
 		}
-		p, err := (&vectors{}).point(r)
+		p, err := (&Vectors{}).point(r)
 		var got string
 		if err != nil {
 			got = err.Error()

@@ -12,7 +12,7 @@ var (
 	// postgresNumber matches the finite numbers that PostgreSQL writes, all of which are valid JSON.
 	postgresNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?(e[-+]\d+)?$`)
 	// postgresInfinities and postgresBooleans map cells to SQL values.
-	postgresInfinities = map[string]string{"Infinity": infinite, "-Infinity": "-" + infinite}
+	postgresInfinities = map[string]string{"Infinity": Infinite, "-Infinity": "-" + Infinite}
 	postgresBooleans   = map[string]string{"t": "1", "f": "0"}
 )
 
@@ -58,7 +58,7 @@ func (t *table) postgresDifference(r record) string {
 		case declared.numeric && postgresBooleans[c.raw] != "":
 			what = c.raw + " is read as text, not as " + postgresBooleans[c.raw]
 		case declared.blob && isBytea:
-			what = clip(c.raw) + " is read as text, not as bytes"
+			what = Clip(c.raw) + " is read as text, not as bytes"
 		default:
 			continue
 		}

@@ -22,11 +22,11 @@ func (t postgresWriter) writeHeader() {
 	t.writeLine(cells)
 }
 
-func (t postgresWriter) writeRow(r *row) {
+func (t postgresWriter) writeRow(r *Row) {
 	cells := make([]string, len(t.names))
-	for _, m := range r.members {
-		if m.value.Kind() != 'n' {
-			cells[t.indexes[m.name]] = t.cell(t.text(m.value))
+	for _, m := range r.Members {
+		if m.Value.Kind() != 'n' {
+			cells[t.indexes[m.Name]] = t.cell(t.text(m.Value))
 		}
 	}
 	t.writeLine(cells)
@@ -36,15 +36,15 @@ func (t postgresWriter) writeRow(r *row) {
 func (t postgresWriter) text(value jsontext.Value) string {
 	switch kind := value.Kind(); {
 	case kind == '"':
-		return unquote(value)
+		return Unquote(value)
 	case kind == 't':
 		return "t"
 	case kind == 'f':
 		return "f"
 	case t.sql != nil && kind == '{':
-		return `\x` + hex.EncodeToString(unquoteBlob(value))
-	case t.sql != nil && isInfinite(value):
-		return strings.TrimSuffix(string(value), infinite) + "Infinity"
+		return `\x` + hex.EncodeToString(UnquoteBlob(value))
+	case t.sql != nil && IsInfinite(value):
+		return strings.TrimSuffix(string(value), Infinite) + "Infinity"
 	}
 	return string(value)
 }

@@ -63,7 +63,7 @@ func (o *tableOptions) skipPreamble(sample []record) (header, doubt int) {
 			// single extra cell is weak evidence, though. In files written by the R language, each data row
 			// has one more cell than the header, because it begins with a row name.
 			certain = (known || separated) && (distinct || overflows) || distinct && extra > 1 ||
-				findColumn(candidate.names(), o.ids...) >= 0
+				FindColumn(candidate.names(), o.ids...) >= 0
 		} else {
 			certain = known && separated && distinct
 		}
@@ -92,7 +92,7 @@ func (o *tableOptions) hasPreamble(head []byte, d dialect) bool {
 // of the destination SQL table. Such a record is never skipped as part of a preamble.
 func (o *tableOptions) namesKnownColumns(r record) bool {
 	names := r.names()
-	if findColumn(names, idMember, "id") >= 0 || findColumn(names, o.ids...) >= 0 {
+	if FindColumn(names, IDMember, "id") >= 0 || FindColumn(names, o.ids...) >= 0 {
 		return true
 	}
 	return o.sql != nil && names != nil && !slices.ContainsFunc(r.cells, func(c cell) bool {

@@ -53,13 +53,13 @@ func TestSkipLines(t *testing.T) {
 	}{
 		{"like a table", "By,Survey\n\nUnit,m\n" + table, 3, ""},
 		{"an open quote", "\"Survey\n" + table, 1, ""},
-		{"another delimiter", strings.Repeat("k;v\n", headBytes) + table, headBytes, ""},
-		{"a long line", strings.Repeat("x", 3*headBytes) + "\n" + table, 1, ""},
+		{"another delimiter", strings.Repeat("k;v\n", HeadBytes) + table, HeadBytes, ""},
+		{"a long line", strings.Repeat("x", 3*HeadBytes) + "\n" + table, 1, ""},
 		{"another encoding", "Espa\xf1a\n" + table, 1, ""},
 		{"carriage returns", "k,v\ra,b\rx,é\r", 1, ""},
 		{"line numbers", "k,v\r\n" + table + "1,2,3\n", 1, "line 4: has 3 cells"},
 	} {
-		for _, dialect := range []string{"", dialectPostgres} {
+		for _, dialect := range []string{"", DialectPostgres} {
 			got, report, err := readAll(t, "a.csv", tt.text, Options{NewIDs: true, SkipLines: tt.lines, Dialect: dialect})
 			if err != nil || got != first+"\n" || !reports(report, tt.message) {
 				t.Errorf("%s, dialect %q: %v\n%s%s", tt.name, dialect, err, report, got)

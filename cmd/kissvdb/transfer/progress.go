@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// A bar is a one-line progress display on a terminal.
-type bar struct {
+// A Bar is a one-line progress display on a terminal.
+type Bar struct {
 	out   io.Writer // the terminal, or nil to show nothing
 	size  int64     // the total amount of work, or 0 if it is unknown
 	start time.Time
@@ -23,15 +23,15 @@ const (
 	clearLine   = "\r\x1b[K"
 )
 
-// newBar returns a bar on the terminal out, which may be nil. The amount of work is unknown until Reset is called.
-func newBar(out io.Writer) *bar { return &bar{out: out, start: time.Now()} }
+// NewBar returns a bar on the terminal out, which may be nil. The amount of work is unknown until Reset is called.
+func NewBar(out io.Writer) *Bar { return &Bar{out: out, start: time.Now()} }
 
-// reset starts a task with the given amount of work.
-func (b *bar) reset(size int64) { *b = bar{out: b.out, size: size, start: time.Now()} }
+// Reset starts a task with the given amount of work.
+func (b *Bar) Reset(size int64) { *b = Bar{out: b.out, size: size, start: time.Now()} }
 
-// show displays the bytes read and the rows done. Zero rows means that the file is still
+// Show displays the bytes read and the rows done. Zero rows means that the file is still
 // being scanned.
-func (b *bar) show(read int64, rows int) {
+func (b *Bar) Show(read int64, rows int) {
 	if b.out == nil || time.Since(b.last) < barInterval {
 		return
 	}
@@ -50,22 +50,22 @@ func (b *bar) show(read int64, rows int) {
 	fmt.Fprint(b.out, clearLine, line)
 }
 
-// above returns a writer that clears the bar before it writes to w.
-func (b *bar) above(w io.Writer) io.Writer { return aboveBar{b, w} }
+// Above returns a writer that clears the bar before it writes to w.
+func (b *Bar) Above(w io.Writer) io.Writer { return aboveBar{b, w} }
 
 type aboveBar struct {
-	bar *bar
+	bar *Bar
 	w   io.Writer
 }
 
 // Write implements io.Writer.
 func (a aboveBar) Write(p []byte) (int, error) {
-	a.bar.clear()
+	a.bar.Clear()
 	return a.w.Write(p)
 }
 
-// clear erases the bar.
-func (b *bar) clear() {
+// Clear erases the bar.
+func (b *Bar) Clear() {
 	if b.out != nil && !b.last.IsZero() {
 		fmt.Fprint(b.out, clearLine)
 		b.last = time.Time{}

@@ -62,7 +62,7 @@ func walkMembers(
 	d *jsontext.Decoder, prefix string, visit func(path, name string) (stop bool, err error),
 ) (stopped bool, err error) {
 	if d.PeekKind() != '{' {
-		return false, errNotObject
+		return false, ErrNotObject
 	}
 	if _, err := d.ReadToken(); err != nil {
 		return false, err
@@ -106,14 +106,14 @@ func skipArray(d *jsontext.Decoder) (ofObjects bool, err error) {
 // findRecords returns the path of the array that holds the rows of a JSON file, or "" if the rows are at
 // the top level. A top-level object that has an id is itself a single row. needsID is true if rows without
 // an id would be rejected.
-func (s *source) findRecords(needsID bool) (path string, err error) {
-	if s.options.Records != "" || s.Format == formatJSONLines && !needsID {
+func (s *Input) findRecords(needsID bool) (path string, err error) {
+	if s.options.Records != "" || s.Format == JSONLines && !needsID {
 		return s.options.Records, nil
 	}
-	e := readEnvelope(s.text())
-	ids := slices.Concat([]string{idMember, "id", s.options.IDColumn}, s.target.Kind.ids())
+	e := readEnvelope(s.Text())
+	ids := slices.Concat([]string{IDMember, "id", s.options.IDColumn}, s.target.Kind.ids())
 	switch {
-	case e == nil || e.arrays == nil || findColumn(e.names, ids...) >= 0:
+	case e == nil || e.arrays == nil || FindColumn(e.names, ids...) >= 0:
 		return "", nil
 	case len(e.arrays) == 1:
 		fmt.Fprintf(s.notes, "The rows are the elements of the array %s.\n", e.arrays[0])
@@ -141,8 +141,8 @@ func (e *envelope) listArrays() string {
 
 // openRecords returns a reader for the elements of the array at the given dotted path in the file's
 // top-level object.
-func openRecords(src *source, path string) (rowReader, error) {
-	feed := &lineCounter{Reader: src.text(), line: 1}
+func openRecords(src *Input, path string) (Reader, error) {
+	feed := &lineCounter{Reader: src.Text(), line: 1}
 	in := &jsonValues{feed: feed, decoder: jsontext.NewDecoder(feed), array: true}
 	found, err := walkMembers(in.decoder, "", func(at, _ string) (stop bool, err error) {
 		feed.recordBytes = 0
@@ -159,9 +159,9 @@ func openRecords(src *source, path string) (rowReader, error) {
 	switch {
 	case found:
 		return in, nil
-	case err != nil && !errors.Is(err, errNotObject):
+	case err != nil && !errors.Is(err, ErrNotObject):
 		return nil, in.wrap(err)
 	}
 	return nil, usage.Invalidf("--records",
-		"the file has no array at %s; it has %s", path, readEnvelope(src.text()).listArrays())
+		"the file has no array at %s; it has %s", path, readEnvelope(src.Text()).listArrays())
 }

@@ -15,42 +15,42 @@ import (
 // hold one table, followed by its indexes and triggers. Triggers and foreign keys are dropped, so that the
 // copy and the rest of the database do not affect each other. Index names get the new table name as a
 // prefix.
-func renameTable(ctx context.Context, objects []schemaObject, name string) (renamed []schemaObject, err error) {
+func renameTable(ctx context.Context, objects []Object, name string) (renamed []Object, err error) {
 	table := objects[0]
-	if !table.hasRows() {
-		return nil, usage.Invalid("--as", "is for a table with rows of its own, but sql/"+table.name+" stores none")
+	if !table.HasRows() {
+		return nil, usage.Invalid("--as", "is for a table with rows of its own, but sql/"+table.Name+" stores none")
 	}
-	f, err := openMemory()
+	f, err := OpenMemory()
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	for _, obj := range objects {
-		switch obj.kind {
+		switch obj.Kind {
 		case "table":
-			err = f.exec(withoutForeignKeys(obj.sql))
+			err = f.Exec(withoutForeignKeys(obj.SQL))
 		case "index":
-			err = f.exec(withIndexName(obj.sql, name+"_"+obj.name))
+			err = f.Exec(withIndexName(obj.SQL, name+"_"+obj.Name))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	for _, setting := range table.table.fullText.settings {
-		if err := f.exec(setting.sql); err != nil {
+	for _, setting := range table.Table.FullText.Settings {
+		if err := f.Exec(setting.SQL); err != nil {
 			return nil, err
 		}
 	}
 	// Let SQLite do the renaming, because it also updates other references to the table, such as in CHECK
 	// constraints.
-	rename := "ALTER TABLE " + sqlite3.QuoteIdentifier(table.name) + " RENAME TO " + sqlite3.QuoteIdentifier(name)
-	if err := f.exec(rename); err != nil {
+	rename := "ALTER TABLE " + sqlite3.QuoteIdentifier(table.Name) + " RENAME TO " + sqlite3.QuoteIdentifier(name)
+	if err := f.Exec(rename); err != nil {
 		return nil, usage.Invalid("--as", err.Error())
 	}
-	if renamed, err = readSchema(ctx, f); err != nil {
+	if renamed, err = ReadSchema(ctx, f); err != nil {
 		return nil, err
 	}
-	renamed[0].source = table.name
+	renamed[0].Source = table.Name
 	return slices.DeleteFunc(renamed, isSequenceTable), nil
 }
 
@@ -74,7 +74,7 @@ func skipPast(s *syntax.Scanner, token string) {
 
 // withoutForeignKeys returns a CREATE TABLE without its foreign keys.
 func withoutForeignKeys(sql string) string {
-	if isVirtual(sql) {
+	if IsVirtual(sql) {
 		return sql
 	}
 	for s := syntax.NewScanner(sql); s.Next() != ""; {

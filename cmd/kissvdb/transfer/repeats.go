@@ -10,7 +10,7 @@ import (
 )
 
 // fileErrors are row errors that usually affect every row of a file. Each is printed in full only once.
-var fileErrors = []error{errNoID, errNoVector, errNamedVectors}
+var fileErrors = []error{ErrNoID, errNoVector, errNamedVectors}
 
 // maxRanges is the maximum number of line ranges that are listed for a repeated error.
 const maxRanges = 20

@@ -103,17 +103,17 @@ func (r *Restore) SetName(name string) error {
 // table or collection in the cluster is incompatible with the backup. After an *IncompleteError, all
 // other data has been copied.
 func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
-	bar := newBar(r.Bar)
+	bar := NewBar(r.Bar)
 	c := &copier{
 		Client:    r.Client.Linearizable(),
 		overwrite: r.Overwrite, keepOrphans: r.KeepOrphans, dryRun: r.DryRun,
-		notes: bar.above(r.Report), bar: bar,
+		notes: bar.Above(r.Report), bar: bar,
 	}
-	file, err := openSQLite(from.SQLFile, "ro")
+	file, err := OpenFile(from.SQLFile, "ro")
 	if err != nil {
 		return err
 	}
-	defer file.close() //nolint:errcheck // the file is opened read-only
+	defer file.Close() //nolint:errcheck // the file is opened read-only
 	names, err := r.selectNames(ctx, from, file)
 	if err != nil {
 		return err
@@ -152,22 +152,22 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	if tables == nil {
 		return nil
 	}
-	return checkComplete(tables.objects)
+	return CheckComplete(tables.objects)
 }
 
 // selectNames returns the names of the collections and tables that r.Only selects, keyed by kind. For the
 // kind "state", it returns the patterns themselves instead of individual keys.
-func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sqliteFile) (map[string][]string, error) {
+func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *File) (map[string][]string, error) {
 	all := map[string][]string{"doc": slices.Sorted(maps.Keys(from.Documents))}
 	for _, v := range from.Vectors {
 		all["vector"] = append(all["vector"], v.Collection)
 	}
-	objects, err := listSchema(ctx, file, "type IN ('table', 'view') AND name <> '"+sequenceTable+"'")
+	objects, err := ListSchema(ctx, file, "type IN ('table', 'view') AND name <> '"+SequenceTable+"'")
 	if err != nil {
 		return nil, err
 	}
 	for _, obj := range objects {
-		all["sql"] = append(all["sql"], obj.name)
+		all["sql"] = append(all["sql"], obj.Name)
 	}
 	selected := map[string][]string{}
 	for _, p := range r.Only {
@@ -198,7 +198,7 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 
 // planTables prepares to copy the named tables and views. It reports the schema changes to r.Change, and
 // compares the rows with the cluster.
-func (r *Restore) planTables(ctx context.Context, c *copier, file *sqliteFile, names []string) (*merge, error) {
+func (r *Restore) planTables(ctx context.Context, c *copier, file *File, names []string) (*merge, error) {
 	objects, err := selectObjects(ctx, file, names)
 	if err == nil && r.As != "" {
 		objects, err = renameTable(ctx, objects, r.As)

@@ -77,7 +77,7 @@ func TestRestoreDatabase(t *testing.T) {
 		INSERT INTO hen VALUES (1, NULL); INSERT INTO egg (rowid, id, hen) VALUES (8, 'e', 1); UPDATE hen SET egg = 'e';
 		CREATE TABLE odd (rowid TEXT); INSERT INTO odd (oid, rowid) VALUES (4, CAST(X'e9' AS TEXT))`)
 	state := func() string {
-		return contents(t, cluster{client: c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
+		return contents(t, Cluster{Client: c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
 	}
 	want := state()
 	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
@@ -158,7 +158,7 @@ func TestRestoreItems(t *testing.T) {
 		importText(t, c, into, "a.jsonl", strings.NewReplacer("} {", "}\n{", "LATER", fmt.Sprint(later)).Replace(lines), Import{Metric: "dot"})
 	}
 	many := "id\n"
-	for i := range batchRows + 10 {
+	for i := range BatchRows + 10 {
 		many += fmt.Sprintln(999 - i)
 	}
 	importText(t, c, "doc/many", "a.csv", many, Import{})
@@ -208,7 +208,7 @@ func TestRestoreItems(t *testing.T) {
 		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil {
 			t.Fatal(err)
 		}
-		expectText(t, restore(ctx, Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", batchRows+9))
+		expectText(t, restore(ctx, Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", BatchRows+9))
 		expectText(t, restore(ctx, Restore{}, "state/jo"), "not_found...")
 		for _, part := range []string{"doc/d", "vector/v"} {
 			expectText(t, restore(ctx, Restore{As: "old"}, part), path.Dir(part)+"/old 2+0")
@@ -264,11 +264,11 @@ func TestCopiesSkipReservedNames(t *testing.T) {
 		expectText(t, restore(t.Context(), Restore{}, "state vector"), "vector/_kissvdb.x 0+0 vector/mine 0+0 state/* 0+2")
 	})
 	var exported string
-	for r, err := range (keys{}).read(t.Context(), c) {
+	for r, err := range (Keys{}).Read(t.Context(), c) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		exported += string(r.take("key"))
+		exported += string(r.Take("key"))
 	}
 	expectText(t, exported, `"_kissvdb.x""mine"`)
 }

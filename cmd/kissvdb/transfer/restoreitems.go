@@ -26,24 +26,24 @@ type itemSet struct {
 	rowSet
 	backup items
 	live   items // the cluster's items, or nil if the collection does not exist there
-	rowOf  func(offline.Item) row
+	rowOf  func(offline.Item) Row
 }
 
 // newItemSet returns an itemSet for the given items of a backup. Each item becomes a row. The last two
 // arguments are the names of the row's fields for the item's JSON value and for its expiration time.
-func newItemSet(name string, m model, size int, backup items, jsonMember, expiry string) *itemSet {
+func newItemSet(name string, m Model, size int, backup items, jsonMember, expiry string) *itemSet {
 	set := &itemSet{rowSet: rowSet{name: name, model: m, size: size}, backup: backup}
-	set.rowOf = func(item offline.Item) row {
-		r := row{id: item.ID, vector: item.Vector}
+	set.rowOf = func(item offline.Item) Row {
+		r := Row{ID: item.ID, Vector: item.Vector}
 		if item.JSON != "" {
-			r.members = append(r.members, newMember(jsonMember, jsontext.Value(item.JSON)))
+			r.Members = append(r.Members, NewMember(jsonMember, jsontext.Value(item.JSON)))
 		}
 		if item.ExpiresAt != 0 {
-			r.members = append(r.members, newMember(expiry, strconv.AppendUint(nil, item.ExpiresAt, 10)))
+			r.Members = append(r.Members, NewMember(expiry, strconv.AppendUint(nil, item.ExpiresAt, 10)))
 		}
 		return r
 	}
-	set.rows = func(yield func(row, error) bool) {
+	set.rows = func(yield func(Row, error) bool) {
 		for item, err := range backup {
 			if !yield(set.rowOf(item), err) {
 				return
@@ -67,7 +67,7 @@ func (s *itemSet) matches(yield func(matchedRow, error) bool) {
 		for more && err == nil && live.ID < item.ID {
 			live, err, more = next()
 		}
-		r := matchedRow{row: s.rowOf(item)}
+		r := matchedRow{Row: s.rowOf(item)}
 		switch {
 		case !more || live.ID != item.ID:
 		case live.JSON == item.JSON && slices.Equal(live.Vector, item.Vector):
@@ -84,7 +84,7 @@ func (s *itemSet) matches(yield func(matchedRow, error) bool) {
 // keySet returns the keys that a pattern selects.
 func keySet(ctx context.Context, c *copier, from *offline.Data, p Pattern) (*itemSet, error) {
 	size, err := countKeys(from, p)
-	set := newItemSet(p.String(), keys{}, size, selectKeys(from, p), "value", "expires_at_ms")
+	set := newItemSet(p.String(), Keys{}, size, selectKeys(from, p), "value", "expires_at_ms")
 	set.live = listKeys(ctx, c.Client, p.name)
 	return set, err
 }
@@ -135,7 +135,7 @@ func listKeys(ctx context.Context, c *client.Client, prefix string) items {
 				return
 			}
 			query.Set("after", page[len(page)-1].Key)
-			limit = min(2*limit, batchRows, 1+batchBytes/largest)
+			limit = min(2*limit, BatchRows, 1+BatchBytes/largest)
 		}
 	}
 }
@@ -143,9 +143,9 @@ func listKeys(ctx context.Context, c *client.Client, prefix string) items {
 // documentSet returns the documents of one collection in the backup. The argument name is the collection's
 // name in the backup, and target is the name under which it is restored.
 func documentSet(ctx context.Context, c *copier, from *offline.Data, name, target string) *itemSet {
-	prefix, targetPrefix := documentPrefix+name+":", documentPrefix+target+":"
+	prefix, targetPrefix := DocumentPrefix+name+":", DocumentPrefix+target+":"
 	backup := trimIDs(from.Items(prefix), prefix)
-	set := newItemSet("doc/"+target, &documents{name: target}, from.Documents[name], backup, wholeMember, expiryMember)
+	set := newItemSet("doc/"+target, &Documents{Name: target}, from.Documents[name], backup, WholeMember, ExpiryMember)
 	set.live = trimIDs(listKeys(ctx, c.Client, targetPrefix), targetPrefix)
 	return set
 }
@@ -170,8 +170,8 @@ func trimIDs(all items, prefix string) items {
 func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.VectorCount,
 	target string,
 ) (*itemSet, error) {
-	m := &vectors{name: target, dim: v.Dim, metric: client.Metric(v.Metric)}
-	set := newItemSet("vector/"+target, m, int(v.Count), from.Points(v.Collection), "meta", expiryMember)
+	m := &Vectors{Name: target, Dim: v.Dim, Metric: client.Metric(v.Metric)}
+	set := newItemSet("vector/"+target, m, int(v.Count), from.Points(v.Collection), "meta", ExpiryMember)
 	switch has, err := c.Vectors(target).Describe(ctx); {
 	case errors.Is(err, client.ErrNotFound):
 		return set, nil

@@ -12,108 +12,108 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// A row is one record of a file or of the store: a JSON object.
-type row struct {
-	// line is the line on which the row starts in the file, or 0 if the row comes from a backup.
-	line int
-	// id is the id under which the row is imported, or empty if it has none.
-	id      string
-	members []member
-	// wrapped holds the row's members as they were before the wrappers of MongoDB's Extended JSON were
+// A Row is one record of a file or of the store: a JSON object.
+type Row struct {
+	// Line is the line on which the row starts in the file, or 0 if the row comes from a backup.
+	Line int
+	// ID is the id under which the row is imported, or empty if it has none.
+	ID      string
+	Members []Member
+	// Wrapped holds the row's members as they were before the wrappers of MongoDB's Extended JSON were
 	// converted to plain values. It is nil if the row was not converted.
-	wrapped []member
-	// columns lists the column names of the CSV file that the row comes from. It is nil for other formats.
-	columns []string
-	// vector is the row's vector if it is already decoded. It is then not among the members.
-	vector []float32
-	// stmt is set instead of members if the row is an SQL statement.
-	stmt *dumpStatement
-	// err is the reason why this row is rejected. It does not affect later rows.
-	err error
+	Wrapped []Member
+	// Columns lists the column names of the CSV file that the row comes from. It is nil for other formats.
+	Columns []string
+	// Vector is the row's vector if it is already decoded. It is then not among the members.
+	Vector []float32
+	// Statement is set instead of members if the row is an SQL statement.
+	Statement *Statement
+	// Err is the reason why this row is rejected. It does not affect later rows.
+	Err error
 }
 
-// A member is a name and value of a JSON object.
-type member struct {
-	name   string
-	quoted jsontext.Value // the name as a JSON string, with its original escapes
-	value  jsontext.Value
+// A Member is a name and value of a JSON object.
+type Member struct {
+	Name   string
+	Quoted jsontext.Value // the name as a JSON string, with its original escapes
+	Value  jsontext.Value
 }
 
-// newMember returns a member with the given name and value.
-func newMember(name string, value jsontext.Value) member { return member{name, quote(name), value} }
+// NewMember returns a member with the given name and value.
+func NewMember(name string, value jsontext.Value) Member { return Member{name, Quote(name), value} }
 
-// A rowReader yields rows. At the end, next returns io.EOF.
-type rowReader interface{ next() (row, error) }
+// A Reader yields rows. At the end, next returns io.EOF.
+type Reader interface{ Next() (Row, error) }
 
-// rowFunc adapts a function to the rowReader interface.
-type rowFunc func() (row, error)
+// ReaderFunc adapts a function to the rowReader interface.
+type ReaderFunc func() (Row, error)
 
-// next implements Reader.
-func (f rowFunc) next() (row, error) { return f() }
+// Next implements Reader.
+func (f ReaderFunc) Next() (Row, error) { return f() }
 
-// size estimates the bytes that the row adds to a request.
-func (r *row) size() int {
-	n := 6 * len(r.vector)
-	if r.stmt != nil {
-		n += len(r.stmt.sql)
-		for _, value := range r.stmt.values {
+// Size estimates the bytes that the row adds to a request.
+func (r *Row) Size() int {
+	n := 6 * len(r.Vector)
+	if r.Statement != nil {
+		n += len(r.Statement.SQL)
+		for _, value := range r.Statement.Values {
 			n += len(value)
 		}
 	}
-	for _, m := range r.members {
-		n += len(m.name) + len(m.value) + 8
+	for _, m := range r.Members {
+		n += len(m.Name) + len(m.Value) + 8
 	}
 	return n
 }
 
-// take removes the first of the named members that exists and returns its value, or nil
+// Take removes the first of the named members that exists and returns its value, or nil
 // if it is missing or null.
-func (r *row) take(names ...string) jsontext.Value {
-	i := r.find(names...)
+func (r *Row) Take(names ...string) jsontext.Value {
+	i := r.Find(names...)
 	if i < 0 {
 		return nil
 	}
-	value := r.members[i].value
-	r.members = slices.Concat(r.members[:i], r.members[i+1:])
+	value := r.Members[i].Value
+	r.Members = slices.Concat(r.Members[:i], r.Members[i+1:])
 	if value.Kind() == 'n' {
 		return nil
 	}
 	return value
 }
 
-// takePath is like take, but if no member is named path, it treats path as a dotted path into nested
+// TakePath is like take, but if no member is named path, it treats path as a dotted path into nested
 // objects. A nested object that becomes empty is removed too.
-func (r *row) takePath(path string) jsontext.Value {
+func (r *Row) TakePath(path string) jsontext.Value {
 	name, rest, nested := strings.Cut(path, ".")
-	i := r.find(name)
-	if !nested || i < 0 || r.find(path) >= 0 {
-		return r.take(path)
+	i := r.Find(name)
+	if !nested || i < 0 || r.Find(path) >= 0 {
+		return r.Take(path)
 	}
-	var inner row
+	var inner Row
 	// If the value is not an object, members stays empty and nothing is found.
-	inner.members, _ = parseObject(r.members[i].value)
-	value := inner.takePath(rest)
+	inner.Members, _ = ParseObject(r.Members[i].Value)
+	value := inner.TakePath(rest)
 	switch {
 	case value == nil:
-	case len(inner.members) == 0:
-		r.take(name)
+	case len(inner.Members) == 0:
+		r.Take(name)
 	default:
-		r.members = slices.Clone(r.members)
-		r.members[i].value = appendObject(nil, inner.members)
+		r.Members = slices.Clone(r.Members)
+		r.Members[i].Value = AppendObject(nil, inner.Members)
 	}
 	return value
 }
 
-// at returns the value at path, like takePath, but does not remove it from the row.
-func (r *row) at(path string) jsontext.Value { return (&row{members: r.members}).takePath(path) }
+// At returns the value at path, like takePath, but does not remove it from the row.
+func (r *Row) At(path string) jsontext.Value { return (&Row{Members: r.Members}).TakePath(path) }
 
-// find returns the index of the first of the named members that exists, or -1.
-func (r *row) find(names ...string) int {
-	return find(len(r.members), func(i int) string { return r.members[i].name }, names)
+// Find returns the index of the first of the named members that exists, or -1.
+func (r *Row) Find(names ...string) int {
+	return find(len(r.Members), func(i int) string { return r.Members[i].Name }, names)
 }
 
-// findColumn returns the index of the first of the wanted columns that exists, or -1.
-func findColumn(names []string, wanted ...string) int {
+// FindColumn returns the index of the first of the wanted columns that exists, or -1.
+func FindColumn(names []string, wanted ...string) int {
 	return find(len(names), func(i int) string { return names[i] }, wanted)
 }
 
@@ -132,37 +132,37 @@ func find(n int, name func(int) string, wanted []string) int {
 	return -1
 }
 
-// appendObject appends the members as a JSON object.
-func appendObject(dst []byte, members []member) []byte {
+// AppendObject appends the members as a JSON object.
+func AppendObject(dst []byte, members []Member) []byte {
 	dst = append(dst, '{')
 	for i, m := range members {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(append(append(dst, m.quoted...), ':'), m.value...)
+		dst = append(append(append(dst, m.Quoted...), ':'), m.Value...)
 	}
 	return append(dst, '}')
 }
 
-// quote returns text as a JSON string.
-func quote(text string) jsontext.Value {
+// Quote returns text as a JSON string.
+func Quote(text string) jsontext.Value {
 	quoted, _ := jsontext.AppendQuote(nil, text) // the only error is invalid UTF-8, which is replaced
 	return quoted
 }
 
-// unquote returns the text of a JSON string.
-func unquote(value jsontext.Value) string {
+// Unquote returns the text of a JSON string.
+func Unquote(value jsontext.Value) string {
 	text, _ := jsontext.AppendUnquote(nil, value) // invalid UTF-8 is replaced, and a non-string yields ""
 	return string(text)
 }
 
-// errNotObject is the error for a JSON value that should be an object.
-var errNotObject = errors.New("is not a JSON object")
+// ErrNotObject is the error for a JSON value that should be an object.
+var ErrNotObject = errors.New("is not a JSON object")
 
-// parseObject returns the members of a JSON object.
-func parseObject(text []byte) ([]member, error) {
+// ParseObject returns the members of a JSON object.
+func ParseObject(text []byte) ([]Member, error) {
 	d := jsontext.NewDecoder(bytes.NewReader(text))
-	members, err := readObject(d)
+	members, err := ReadObject(d)
 	if err != nil {
 		return nil, err
 	}
@@ -172,37 +172,37 @@ func parseObject(text []byte) ([]member, error) {
 	return members, nil
 }
 
-// readObject reads the next object of a decoder.
-func readObject(d *jsontext.Decoder) ([]member, error) {
+// ReadObject reads the next object of a decoder.
+func ReadObject(d *jsontext.Decoder) ([]Member, error) {
 	if kind := d.PeekKind(); kind != '{' {
 		if err := d.SkipValue(); err != nil {
 			return nil, err
 		}
-		return nil, errNotObject
+		return nil, ErrNotObject
 	}
 	if _, err := d.ReadToken(); err != nil {
 		return nil, err
 	}
-	var members []member
+	var members []Member
 	for d.PeekKind() != '}' {
 		name, err := d.ReadValue()
 		if err != nil {
 			return nil, err
 		}
-		m := member{name: unquote(name), quoted: slices.Clone(name)}
+		m := Member{Name: Unquote(name), Quoted: slices.Clone(name)}
 		value, err := d.ReadValue()
 		if err != nil {
 			return nil, err
 		}
-		m.value = slices.Clone(value)
+		m.Value = slices.Clone(value)
 		members = append(members, m)
 	}
 	_, err := d.ReadToken()
 	return members, err
 }
 
-// clip shortens a value for a message.
-func clip[T ~string | ~[]byte](value T) string {
+// Clip shortens a value for a message.
+func Clip[T ~string | ~[]byte](value T) string {
 	const limit = 40
 	if len(value) > limit {
 		return strings.ToValidUTF8(string(value[:limit]), "") + "..."
@@ -210,24 +210,24 @@ func clip[T ~string | ~[]byte](value T) string {
 	return string(value)
 }
 
-// needsOwnBatch reports whether the row must be a transaction of its own.
-func (r *row) needsOwnBatch() bool { return r.stmt != nil && r.stmt.then != nil }
+// NeedsOwnBatch reports whether the row must be a transaction of its own.
+func (r *Row) NeedsOwnBatch() bool { return r.Statement != nil && r.Statement.Then != nil }
 
-// required reports whether the import must stop if the row fails, as for a CREATE TABLE.
-func (r *row) required() bool {
-	if r.stmt == nil || r.stmt.values != nil {
+// Required reports whether the import must stop if the row fails, as for a CREATE TABLE.
+func (r *Row) Required() bool {
+	if r.Statement == nil || r.Statement.Values != nil {
 		return false
 	}
-	word := syntax.FirstWord(r.stmt.sql)
-	return word != "INSERT" && word != "REPLACE" || r.stmt.beforeDeletion
+	word := syntax.FirstWord(r.Statement.SQL)
+	return word != "INSERT" && word != "REPLACE" || r.Statement.BeforeDeletion
 }
 
-// beginsBatch reports whether the row must be the first of its transaction. A DROP TABLE is, so that the statements
+// BeginsBatch reports whether the row must be the first of its transaction. A DROP TABLE is, so that the statements
 // which put another table in its place are committed with it.
-func (r *row) beginsBatch() bool {
-	if r.stmt == nil {
+func (r *Row) BeginsBatch() bool {
+	if r.Statement == nil {
 		return false
 	}
-	_, drops := syntax.DroppedTable(r.stmt.sql)
-	return drops || r.needsOwnBatch()
+	_, drops := syntax.DroppedTable(r.Statement.SQL)
+	return drops || r.NeedsOwnBatch()
 }

@@ -15,26 +15,26 @@ func withoutRowid(name string) string {
 type tableRowid struct {
 	name    string // empty if the table has no rowid, or if its columns take all three names of the rowid
 	aliased bool   // whether the table has an INTEGER PRIMARY KEY
-	keyed   bool   // whether the table has any primary key
+	Keyed   bool   // whether the table has any primary key
 }
 
-// hiddenName returns the name of the rowid, or "" if the rowid is also a column.
-func (r tableRowid) hiddenName() string {
+// HiddenName returns the name of the rowid, or "" if the rowid is also a column.
+func (r tableRowid) HiddenName() string {
 	if r.aliased {
 		return ""
 	}
 	return r.name
 }
 
-// readRowids describes the rowid of each table. It needs only one query.
-func readRowids(ctx context.Context, db database, tables ...string) (map[string]tableRowid, error) {
+// ReadRowids describes the rowid of each table. It needs only one query.
+func ReadRowids(ctx context.Context, db DB, tables ...string) (map[string]tableRowid, error) {
 	rowids := map[string]tableRowid{}
 	if len(tables) == 0 {
 		return rowids, nil
 	}
 	var names []string
 	for _, table := range tables {
-		names = append(names, "("+literal(quote(table))+")")
+		names = append(names, "("+Literal(Quote(table))+")")
 	}
 	free := "SELECT column1 FROM (VALUES ('rowid'), ('_rowid_'), ('oid'))" +
 		" WHERE column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(t.column1)) AND NOT " + withoutRowid("t.column1")
@@ -43,11 +43,11 @@ func readRowids(ctx context.Context, db database, tables ...string) (map[string]
 	const alias = key + " AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.column1) WHERE origin = 'pk')"
 	query := "SELECT t.column1, coalesce((" + free + "), ''), EXISTS (" + alias + "), EXISTS (" + key + ")" +
 		" FROM (VALUES " + strings.Join(names, ",") + ") t"
-	for r, err := range db.query(ctx, query) {
+	for r, err := range db.Query(ctx, query) {
 		if err != nil {
 			return nil, err
 		}
-		rowids[unquote(r[0])] = tableRowid{name: unquote(r[1]), aliased: string(r[2]) == "1", keyed: string(r[3]) == "1"}
+		rowids[Unquote(r[0])] = tableRowid{name: Unquote(r[1]), aliased: string(r[2]) == "1", Keyed: string(r[3]) == "1"}
 	}
 	return rowids, nil
 }

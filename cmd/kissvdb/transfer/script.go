@@ -53,19 +53,19 @@ func isDumpWrapper(sql string) bool {
 type scriptReader struct {
 	text  *bufio.Reader
 	line  int
-	ready []row
+	ready []Row
 	ended bool
 }
 
-func newScriptReader(src *source) *scriptReader { return &scriptReader{text: src.text(), line: 1} }
+func newScriptReader(src *Input) *scriptReader { return &scriptReader{text: src.Text(), line: 1} }
 
-func (s *scriptReader) next() (row, error) {
+func (s *scriptReader) Next() (Row, error) {
 	for len(s.ready) == 0 {
 		if s.ended {
-			return row{}, io.EOF
+			return Row{}, io.EOF
 		}
 		if err := s.split(); err != nil {
-			return row{}, err
+			return Row{}, err
 		}
 	}
 	r := s.ready[0]
@@ -80,14 +80,14 @@ const sentinel = "SELECT 'the part ends here'"
 // split reads the next chunk of complete statements.
 func (s *scriptReader) split() error {
 	var part []byte
-	for enough := headBytes; ; {
+	for enough := HeadBytes; ; {
 		line, err := s.readLine(part)
 		part = append(part, line...)
 		s.ended = errors.Is(err, io.EOF)
 		if err != nil && !s.ended {
 			return fmt.Errorf("line %d: %w", s.line+bytes.Count(part, []byte("\n")), err)
 		}
-		if !s.ended && len(part) <= maxRecord &&
+		if !s.ended && len(part) <= MaxRecord &&
 			(len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
 			continue
 		}
@@ -99,14 +99,14 @@ func (s *scriptReader) split() error {
 			for _, statement := range found[:last] {
 				start := at + bytes.Index(part[at:], statement.SQL)
 				s.line += bytes.Count(part[at:start], []byte("\n"))
-				s.ready = append(s.ready, row{line: s.line, stmt: &dumpStatement{sql: string(statement.SQL)}})
+				s.ready = append(s.ready, Row{Line: s.line, Statement: &Statement{SQL: string(statement.SQL)}})
 				at = start + len(statement.SQL)
 				s.line += bytes.Count(statement.SQL, []byte("\n"))
 			}
 			s.line += bytes.Count(part[at:], []byte("\n"))
 			return nil
 		}
-		if s.ended || len(part) > maxRecord {
+		if s.ended || len(part) > MaxRecord {
 			return fmt.Errorf("line %d or later: a statement, a comment or a quoted text does not end", s.line)
 		}
 		enough = 2 * len(part)
@@ -117,7 +117,7 @@ func (s *scriptReader) split() error {
 // command of the sqlite3 shell only if that text ends between two statements. Display commands such as .mode
 // become empty lines.
 func (s *scriptReader) readLine(part []byte) ([]byte, error) {
-	line, err := readLine(s.text)
+	line, err := ReadLine(s.text)
 	switch {
 	case err != nil:
 		return line, err
@@ -131,7 +131,7 @@ func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 		return nil, io.EOF
 	}
 	return nil, fmt.Errorf("%s is a command of the sqlite3 shell: "+
-		"run the script there, and import its database", clip(bytes.TrimSpace(line)))
+		"run the script there, and import its database", Clip(bytes.TrimSpace(line)))
 }
 
 // betweenStatements reports whether part ends after a statement, outside a comment.

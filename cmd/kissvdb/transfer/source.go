@@ -19,13 +19,13 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// A source is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
-type source struct {
-	Format format
-	size   int64       // the size of the content in bytes
-	read   int64       // bytes consumed by the latest reader
-	origin fs.FileInfo // describes the original file; nil for standard input or a pipe
-	unit   string      // what the positions of the rows count: "line" or "row"
+// A Input is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
+type Input struct {
+	Format    Format
+	Size      int64       // the size of the content in bytes
+	BytesRead int64       // bytes consumed by the latest reader
+	Origin    fs.FileInfo // describes the original file; nil for standard input or a pipe
+	Unit      string      // what the positions of the rows count: "line" or "row"
 
 	path    string
 	options Options
@@ -41,7 +41,7 @@ type source struct {
 	binary    bool              // whether cells may hold any bytes, so that their reader has to check the encoding
 }
 
-func (s *source) open(path string, stdin io.Reader) error {
+func (s *Input) open(path string, stdin io.Reader) error {
 	if path == "-" {
 		return s.spool(stdin)
 	}
@@ -60,15 +60,15 @@ func (s *source) open(path string, stdin io.Reader) error {
 	if !info.Mode().IsRegular() {
 		return s.spool(file)
 	}
-	s.file, s.size, s.origin = file, info.Size(), info
+	s.file, s.Size, s.Origin = file, info.Size(), info
 	return nil
 }
 
-// name returns the name of a regular file that has the content.
-func (s *source) name() string { return s.file.Name() }
+// Name returns the name of a regular file that has the content.
+func (s *Input) Name() string { return s.file.Name() }
 
-// close closes the file, and removes its temporary copies.
-func (s *source) close() {
+// Close closes the file, and removes its temporary copies.
+func (s *Input) Close() {
 	for _, closer := range slices.Backward(s.closers) {
 		// Errors are ignored because the files were only read or are temporary.
 		_ = closer()
@@ -76,9 +76,9 @@ func (s *source) close() {
 }
 
 // bytes returns a reader of the raw file.
-func (s *source) bytes() io.Reader {
-	s.read = 0
-	return &counter{io.NewSectionReader(s.file, 0, s.size), &s.read}
+func (s *Input) bytes() io.Reader {
+	s.BytesRead = 0
+	return &counter{io.NewSectionReader(s.file, 0, s.Size), &s.BytesRead}
 }
 
 type counter struct {
@@ -93,25 +93,25 @@ func (c *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// text returns a reader of the file in UTF-8, without a byte order mark and the skipped lines.
-func (s *source) text() *bufio.Reader {
+// Text returns a reader of the file in UTF-8, without a byte order mark and the skipped lines.
+func (s *Input) Text() *bufio.Reader {
 	r := s.bytes()
 	if s.charset != nil {
 		r = transform.NewReader(r, s.charset.NewDecoder())
 	}
-	text := bufio.NewReaderSize(r, headBytes)
-	if start, err := text.Peek(len(byteOrderMark)); err == nil && string(start) == byteOrderMark {
-		_, _ = text.Discard(len(byteOrderMark)) // cannot fail, because Peek has buffered these bytes
+	text := bufio.NewReaderSize(r, HeadBytes)
+	if start, err := text.Peek(len(ByteOrderMark)); err == nil && string(start) == ByteOrderMark {
+		_, _ = text.Discard(len(ByteOrderMark)) // cannot fail, because Peek has buffered these bytes
 	}
-	if head, _ := text.Peek(headBytes); s.endsLinesWithCR(head) {
-		text = bufio.NewReaderSize(&crToLF{text}, headBytes)
+	if head, _ := text.Peek(HeadBytes); s.endsLinesWithCR(head) {
+		text = bufio.NewReaderSize(&crToLF{text}, HeadBytes)
 	}
 	discardLines(text, s.skipLines)
 	return text
 }
 
 // endsLinesWithCR reports whether head, the start of the file, has the line endings of classic Mac OS.
-func (s *source) endsLinesWithCR(head []byte) bool {
+func (s *Input) endsLinesWithCR(head []byte) bool {
 	first, _, _ := bytes.Cut(head, []byte("\n"))
 	before, _, found := bytes.Cut(first, []byte("\r"))
 	quoted := bytes.Count(before, []byte(`"`))%2 == 1
@@ -134,10 +134,10 @@ func discardLines(text *bufio.Reader, n int) {
 }
 
 const (
-	// byteOrderMark may precede a text, and is not part of it.
-	byteOrderMark = "\uFEFF"
-	// headBytes is the size of the sample from which a file's format is detected.
-	headBytes = 64 << 10
+	// ByteOrderMark may precede a text, and is not part of it.
+	ByteOrderMark = "\uFEFF"
+	// HeadBytes is the size of the sample from which a file's format is detected.
+	HeadBytes = 64 << 10
 )
 
 // crToLF replaces carriage returns with line feeds.
@@ -154,46 +154,46 @@ func (m *crToLF) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// errNotUTF8 is the error for text whose encoding is not known.
-var errNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encoding")
+// ErrNotUTF8 is the error for text whose encoding is not known.
+var ErrNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encoding")
 
 // setEncoding sets the named encoding, or detects it if name is empty. Unless s.exact is set, text that is not
 // Unicode may be read as Windows-1252, which is reported to notes.
-func (s *source) setEncoding(name string, notes io.Writer) (err error) {
+func (s *Input) setEncoding(name string, notes io.Writer) (err error) {
 	if name != "" {
-		s.charset, err = findEncoding(name)
+		s.charset, err = FindEncoding(name)
 		return err
 	}
 	// MySQL escapes NUL bytes, so they tell UTF-16 from bytes that only begin like it.
 	if s.binary && !bytes.Contains(s.head(), []byte{0}) {
 		return nil
 	}
-	r := bufio.NewReaderSize(s.bytes(), headBytes)
+	r := bufio.NewReaderSize(s.bytes(), HeadBytes)
 	start, err := r.Peek(4)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if s.charset = wideEncoding(start); s.charset != nil || s.binary {
+	if s.charset = WideEncoding(start); s.charset != nil || s.binary {
 		return nil
 	}
 	if s.skipLines > 0 {
-		r = s.text()
+		r = s.Text()
 	}
 	line, sample, err := firstNotUTF8(r)
 	if err != nil || sample == nil {
 		return err
 	}
 	if s.exact || !looksWindows1252(sample) {
-		return fmt.Errorf("line %d: %w", s.skipLines+line, errNotUTF8)
+		return fmt.Errorf("line %d: %w", s.skipLines+line, ErrNotUTF8)
 	}
 	s.charset = charmap.Windows1252
 	fmt.Fprintln(notes, "The text is read as Windows-1252. If letters are wrong, name its encoding with --encoding.")
 	return nil
 }
 
-// wideEncoding detects UTF-16 and UTF-32 from a byte order mark or a leading ASCII
+// WideEncoding detects UTF-16 and UTF-32 from a byte order mark or a leading ASCII
 // character. It returns nil for other text.
-func wideEncoding(start []byte) encoding.Encoding {
+func WideEncoding(start []byte) encoding.Encoding {
 	// is reports whether start begins with the bytes in pattern, where -1 matches any nonzero byte.
 	is := func(pattern ...int) bool {
 		for i, want := range pattern {
@@ -220,7 +220,7 @@ func wideEncoding(start []byte) encoding.Encoding {
 // around it. sample is nil if all lines are valid.
 func firstNotUTF8(r io.Reader) (line int, sample []byte, err error) {
 	line = 1
-	buffer := make([]byte, headBytes)
+	buffer := make([]byte, HeadBytes)
 	kept := 0 // bytes of a character that continues in the next read
 	for {
 		n, err := io.ReadFull(r, buffer[kept:])

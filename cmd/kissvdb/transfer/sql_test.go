@@ -49,7 +49,7 @@ PRAGMA user_version = 12;
 `
 
 // contents returns the schema and the rows of a database as text.
-func contents(t *testing.T, db database) string {
+func contents(t *testing.T, db DB) string {
 	t.Helper()
 	all := &strings.Builder{}
 	for _, query := range []string{
@@ -59,7 +59,7 @@ func contents(t *testing.T, db database) string {
 		"SELECT rowid, * FROM words WHERE words MATCH 'three'", "SELECT rowid FROM titles WHERE titles MATCH 'lines'",
 		"SELECT * FROM sqlite_sequence", "PRAGMA user_version",
 	} {
-		for r, err := range db.query(t.Context(), query) {
+		for r, err := range db.Query(t.Context(), query) {
 			if err != nil {
 				t.Fatalf("%s: %v", query, err)
 			}
@@ -77,19 +77,19 @@ func TestDatabase(t *testing.T) {
 	if _, err := from.Script(t.Context(), "PRAGMA foreign_keys=OFF;"+library, nil); err != nil {
 		t.Fatal(err)
 	}
-	want := contents(t, cluster{client: from})
-	for _, format := range []format{formatSQL, formatSQLite} {
+	want := contents(t, Cluster{Client: from})
+	for _, format := range []Format{SQL, SQLite} {
 		t.Run(string(format), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "library."+string(format))
 			if _, err := (&Export{Client: from, From: "sql", File: file}).Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if format == formatSQLite {
-				f, err := openSQLite(file, "ro")
+			if format == SQLite {
+				f, err := OpenFile(file, "ro")
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer f.close()
+				defer f.Close()
 				if got := contents(t, f); got != want {
 					t.Errorf("the file has\n%s\nwant\n%s", got, want)
 				}
@@ -99,7 +99,7 @@ func TestDatabase(t *testing.T) {
 				text, _ := os.ReadFile(file)
 				t.Fatalf("%v\n%s", err, text)
 			}
-			if got := contents(t, cluster{client: to}); got != want {
+			if got := contents(t, Cluster{Client: to}); got != want {
 				t.Errorf("the cluster has\n%s\nwant\n%s", got, want)
 			}
 			if _, err := (&Import{Client: to, Into: "sql", File: file, Report: t.Output()}).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "already exists") {
@@ -117,15 +117,15 @@ func TestLargeDatabase(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := openSQLite(file, "rw")
+	f, err := OpenFile(file, "rw")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.close()
+	defer f.Close()
 	const more = "CREATE TABLE filler (id INTEGER PRIMARY KEY, text TEXT, bytes BLOB);" +
 		"WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 40)" +
 		"INSERT INTO filler SELECT i, printf('%d;%.*c', i, 200000, 'x'), randomblob(100000) FROM n;"
-	if err := f.conn.Exec(library + more); err != nil {
+	if err := f.Conn.Exec(library + more); err != nil {
 		t.Fatal(err)
 	}
 	const count = "SELECT count(*), sum(length(text)), sum(length(bytes)) FROM filler"
@@ -135,7 +135,7 @@ func TestLargeDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(encodeSQL(out, dumpFile(t.Context(), f, false)), out.Close()); err != nil {
+	if err := errors.Join(WriteScript(out, OfFile(t.Context(), f, false)), out.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{file, text} {
@@ -145,10 +145,10 @@ func TestLargeDatabase(t *testing.T) {
 			if err != nil || done.Rejected > 0 {
 				t.Fatal(done, err)
 			}
-			if got := contents(t, cluster{client: c}); got != want {
+			if got := contents(t, Cluster{Client: c}); got != want {
 				t.Errorf("the cluster has\n%s\nwant\n%s", got, want)
 			}
-			for r, err := range (cluster{client: c}).query(t.Context(), count) {
+			for r, err := range (Cluster{Client: c}).Query(t.Context(), count) {
 				if err != nil || string(r[0]) != "40" || string(r[2]) != "4000000" {
 					t.Errorf("%s, %v", r, err)
 				}
@@ -176,7 +176,7 @@ func TestNewTable(t *testing.T) {
 		if done, err := (&Import{Client: c, Into: "sql/" + table, File: file, Report: t.Output()}).Run(t.Context()); err != nil || done.Written != 601 {
 			t.Fatal(done, err)
 		}
-		for r, err := range (cluster{client: c}).query(t.Context(), `SELECT count(*), sum(late), max(name), max(typeof(id)) FROM "`+table+`"`) {
+		for r, err := range (Cluster{Client: c}).Query(t.Context(), `SELECT count(*), sum(late), max(name), max(typeof(id)) FROM "`+table+`"`) {
 			if got := fmt.Sprintf("%s", r); err != nil || got != `["601" "1.5" "\"y\"" "\"integer\""]` && got != `[601 1.5 "y" "integer"]` {
 				t.Errorf("%s: %s, %v", name, got, err)
 			}

@@ -16,12 +16,12 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/rtree"
 )
 
-// A sqliteFile is an open SQLite database file.
-type sqliteFile struct{ conn *sqlite3.Conn }
+// A File is an open SQLite database file.
+type File struct{ Conn *sqlite3.Conn }
 
-// openSQLite opens the database file at path. mode is the mode parameter of a SQLite URI: ro, rw, rwc or
+// OpenFile opens the database file at path. mode is the mode parameter of a SQLite URI: ro, rw, rwc or
 // memory. As in the sqlite3 shell, string literals may be double-quoted. ATTACH is disabled.
-func openSQLite(path, mode string) (*sqliteFile, error) {
+func OpenFile(path, mode string) (*File, error) {
 	name := (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: "mode=" + mode}).String()
 	conn, err := sqlite3.Open(name)
 	if err != nil {
@@ -33,19 +33,19 @@ func openSQLite(path, mode string) (*sqliteFile, error) {
 	if err := errors.Join(errDDL, errDML, fts5.Register(conn), rtree.Register(conn)); err != nil {
 		return nil, errors.Join(explainChecksum(err), conn.Close())
 	}
-	return &sqliteFile{conn}, nil
+	return &File{conn}, nil
 }
 
-// openMemory opens an empty database that has no file.
-func openMemory() (*sqliteFile, error) { return openSQLite("schema", "memory") }
+// OpenMemory opens an empty database that has no file.
+func OpenMemory() (*File, error) { return OpenFile("schema", "memory") }
 
-// close closes the database.
-func (f *sqliteFile) close() error { return f.conn.Close() }
+// Close closes the database.
+func (f *File) Close() error { return f.Conn.Close() }
 
-// query implements DB.
-func (f *sqliteFile) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
+// Query implements DB.
+func (f *File) Query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
 	return func(yield func([]jsontext.Value, error) bool) {
-		stmt, _, err := f.conn.Prepare(sql)
+		stmt, _, err := f.Conn.Prepare(sql)
 		if err != nil {
 			yield(nil, explainChecksum(err))
 			return
@@ -75,30 +75,30 @@ func explainChecksum(err error) error {
 		"sqlite3's .dump command instead")
 }
 
-// exists reports whether a query succeeds and has a row.
-func (f *sqliteFile) exists(ctx context.Context, sql string) bool {
-	for _, err := range f.query(ctx, sql) {
+// Exists reports whether a query succeeds and has a row.
+func (f *File) Exists(ctx context.Context, sql string) bool {
+	for _, err := range f.Query(ctx, sql) {
 		return err == nil
 	}
 	return false
 }
 
-// exec runs untrusted statements. The SQLite engine panics if a statement exhausts its memory, so exec
+// Exec runs untrusted statements. The SQLite engine panics if a statement exhausts its memory, so exec
 // converts panics to errors.
-func (f *sqliteFile) exec(sql string) (err error) {
+func (f *File) Exec(sql string) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("SQLite cannot run the statement: %v", reason)
 		}
 	}()
-	return f.conn.Exec(sql)
+	return f.Conn.Exec(sql)
 }
 
-// tableScan returns a FROM clause that reads a table itself instead of a secondary index, which may lack rows if
+// TableScan returns a FROM clause that reads a table itself instead of a secondary index, which may lack rows if
 // it is damaged. SQLite ignores NOT INDEXED for a WITHOUT ROWID table, so the clause names its primary key.
-func (f *sqliteFile) tableScan(ctx context.Context, table string) (string, error) {
-	name := literal(quote(table))
-	primary, err := queryTexts(ctx, f, "SELECT name FROM pragma_index_list("+name+")"+
+func (f *File) TableScan(ctx context.Context, table string) (string, error) {
+	name := Literal(Quote(table))
+	primary, err := QueryTexts(ctx, f, "SELECT name FROM pragma_index_list("+name+")"+
 		" WHERE origin = 'pk' AND "+withoutRowid(name))
 	if err != nil || len(primary) == 0 {
 		return sqlite3.QuoteIdentifier(table) + " NOT INDEXED", err
@@ -106,18 +106,18 @@ func (f *sqliteFile) tableScan(ctx context.Context, table string) (string, error
 	return sqlite3.QuoteIdentifier(table) + " INDEXED BY " + sqlite3.QuoteIdentifier(primary[0]), nil
 }
 
-// rows returns the rows of tables, table by table, in the order in which they are stored.
-func (f *sqliteFile) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
-	return func(yield func(tableRow, error) bool) {
+// Rows returns the rows of tables, table by table, in the order in which they are stored.
+func (f *File) Rows(ctx context.Context, tables []*Table) iter.Seq2[TableRow, error] {
+	return func(yield func(TableRow, error) bool) {
 		for _, t := range tables {
-			source, err := f.tableScan(ctx, t.name)
+			source, err := f.TableScan(ctx, t.Name)
 			if err != nil {
-				yield(tableRow{}, err)
+				yield(TableRow{}, err)
 				return
 			}
-			query := "SELECT " + strings.Join(quoteNames(t.columns), ",") + " FROM " + source
-			for values, err := range f.query(ctx, query) {
-				if !yield(tableRow{table: t, values: values}, err) {
+			query := "SELECT " + strings.Join(QuoteNames(t.Columns), ",") + " FROM " + source
+			for values, err := range f.Query(ctx, query) {
+				if !yield(TableRow{Table: t, Values: values}, err) {
 					return
 				}
 			}
@@ -132,9 +132,9 @@ func columnValue(stmt *sqlite3.Stmt, i int) jsontext.Value {
 	case sqlite3.FLOAT:
 		return quoteReal(stmt.ColumnFloat(i))
 	case sqlite3.TEXT:
-		return quoteText(stmt.ColumnRawText(i))
+		return QuoteText(stmt.ColumnRawText(i))
 	case sqlite3.BLOB:
-		return quoteBlob(stmt.ColumnRawBlob(i))
+		return QuoteBlob(stmt.ColumnRawBlob(i))
 	}
 	return jsontext.Value("null")
 }
@@ -143,9 +143,9 @@ func columnValue(stmt *sqlite3.Stmt, i int) jsontext.Value {
 func quoteReal(x float64) jsontext.Value {
 	switch {
 	case math.IsInf(x, 1):
-		return jsontext.Value(infinite)
+		return jsontext.Value(Infinite)
 	case math.IsInf(x, -1):
-		return jsontext.Value("-" + infinite)
+		return jsontext.Value("-" + Infinite)
 	}
 	text := strconv.FormatFloat(x, 'g', -1, 64)
 	if !strings.ContainsAny(text, ".e") {

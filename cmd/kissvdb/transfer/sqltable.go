@@ -15,61 +15,61 @@ import (
 // sqlTable is the model for a single SQL table. Importing inserts each row, and creates the table if it
 // does not exist.
 type sqlTable struct {
-	*declaredTable
+	*DeclaredTable
 	created bool
 }
 
 // describe reads the column declarations. It must be called before the other methods.
 func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 	query := "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL', hidden" +
-		" FROM pragma_table_xinfo(" + literal(quote(t.name)) + ")"
-	for r, err := range (cluster{client: c}).query(ctx, query) {
+		" FROM pragma_table_xinfo(" + Literal(Quote(t.Name)) + ")"
+	for r, err := range (Cluster{Client: c}).Query(ctx, query) {
 		if err != nil {
 			return err
 		}
-		t.declare(unquote(r[0]), unquote(r[1]), string(r[2]) == "1", string(r[3]) == "0")
+		t.Declare(Unquote(r[0]), Unquote(r[1]), string(r[2]) == "1", string(r[3]) == "0")
 	}
 	return nil
 }
 
 // warnAboutKey warns about a column that another database would number, but in which SQLite stores NULL if an
 // insert leaves the column out.
-func (t *sqlTable) warnAboutKey(ctx context.Context, db database) error {
-	name := literal(quote(t.name))
+func (t *sqlTable) warnAboutKey(ctx context.Context, db DB) error {
+	name := Literal(Quote(t.Name))
 	// Every primary key except an INTEGER PRIMARY KEY has an index.
 	query := "SELECT name, type FROM pragma_table_info(" + name + `) WHERE NOT "notnull" AND dflt_value IS NULL` +
 		" AND (type LIKE '%serial%' OR pk AND type LIKE '%int%'" +
 		" AND (SELECT max(pk) FROM pragma_table_info(" + name + ")) = 1" +
 		" AND EXISTS (SELECT 1 FROM pragma_index_list(" + name + ") WHERE origin = 'pk'))"
-	for r, err := range db.query(ctx, query) {
+	for r, err := range db.Query(ctx, query) {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(t.notes, "warning: column %s is declared as %s, so an insert that leaves it out stores NULL: "+
-			"only INTEGER PRIMARY KEY generates ids\n", unquote(r[0]), unquote(r[1]))
+		fmt.Fprintf(t.Notes, "warning: column %s is declared as %s, so an insert that leaves it out stores NULL: "+
+			"only INTEGER PRIMARY KEY generates ids\n", Unquote(r[0]), Unquote(r[1]))
 	}
 	return nil
 }
 
-// prepare ensures that the table has every column that the rows in batch use. It adds columns only to a
+// Prepare ensures that the table has every column that the rows in batch use. It adds columns only to a
 // table that this import creates.
-func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) error {
-	added, err := t.extend(batch, t.hasColumns() && !t.created)
+func (t *sqlTable) Prepare(ctx context.Context, c *client.Client, batch []Row) error {
+	added, err := t.Extend(batch, t.HasColumns() && !t.created)
 	if err != nil {
 		return err
 	}
-	return t.addColumns(ctx, withMaxTimeout(c), added)
+	return t.addColumns(ctx, WithMaxTimeout(c), added)
 }
 
 // addColumns adds the named columns to the table, or creates the table with these columns.
 func (t *sqlTable) addColumns(ctx context.Context, c *client.Client, names []string) error {
-	table := sqlite3.QuoteIdentifier(t.name)
+	table := sqlite3.QuoteIdentifier(t.Name)
 	var columns []string
 	for _, name := range names {
-		columns = append(columns, strings.TrimSpace(sqlite3.QuoteIdentifier(name)+" "+t.newTypes[name]))
+		columns = append(columns, strings.TrimSpace(sqlite3.QuoteIdentifier(name)+" "+t.NewTypes[name]))
 	}
 	if !t.created && len(columns) > 0 {
-		fmt.Fprintf(t.notes, "There is no table %s yet: it is created.\n", t.name)
+		fmt.Fprintf(t.Notes, "There is no table %s yet: it is created.\n", t.Name)
 		_, err := c.Exec(ctx, "CREATE TABLE "+table+" ("+strings.Join(columns, ", ")+")")
 		t.created = err == nil
 		return err
@@ -82,41 +82,41 @@ func (t *sqlTable) addColumns(ctx context.Context, c *client.Client, names []str
 	return nil
 }
 
-func (t *sqlTable) write(b *batch, r row) error {
-	into := schemaTable{name: t.name}
+func (t *sqlTable) Write(b *Batch, r Row) error {
+	into := Table{Name: t.Name}
 	var values []jsontext.Value
-	for _, m := range r.members {
-		into.columns = append(into.columns, m.name)
-		values = append(values, t.parameter(r.line, m))
+	for _, m := range r.Members {
+		into.Columns = append(into.Columns, m.Name)
+		values = append(values, t.Parameter(r.Line, m))
 	}
-	insert := dumpStatement{sql: into.insert(), values: values}
+	insert := Statement{SQL: into.Insert(), Values: values}
 	if values == nil {
-		insert.sql = "INSERT INTO " + sqlite3.QuoteIdentifier(t.name) + " DEFAULT VALUES"
+		insert.SQL = "INSERT INTO " + sqlite3.QuoteIdentifier(t.Name) + " DEFAULT VALUES"
 	}
-	if b.keep {
-		insert.suffix = onConflictKeep
+	if b.Keep {
+		insert.Suffix = OnConflictKeep
 	}
-	b.statements = append(b.statements, insert.statement())
+	b.Statements = append(b.Statements, insert.Bound())
 	return nil
 }
 
-func (t *sqlTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
-	return func(yield func(row, error) bool) {
-		db := cluster{client: c}
-		table := &schemaTable{name: t.name}
-		if err := table.describe(ctx, db, ""); err != nil {
-			yield(row{}, err)
+func (t *sqlTable) Read(ctx context.Context, c *client.Client) iter.Seq2[Row, error] {
+	return func(yield func(Row, error) bool) {
+		db := Cluster{Client: c}
+		table := &Table{Name: t.Name}
+		if err := table.Describe(ctx, db, ""); err != nil {
+			yield(Row{}, err)
 			return
 		}
-		for values, err := range db.rows(ctx, []*schemaTable{table}) {
-			r := row{}
-			for i, value := range values.values {
-				if text, ok := rawText(value); ok {
-					value = quote(string(text))
-					t.warnOnce(table.columns[i], "column %s has text that is not UTF-8, "+
-						"whose invalid bytes become U+FFFD: --format sql keeps them", table.columns[i])
+		for values, err := range db.Rows(ctx, []*Table{table}) {
+			r := Row{}
+			for i, value := range values.Values {
+				if text, ok := RawText(value); ok {
+					value = Quote(string(text))
+					t.WarnOnce(table.Columns[i], "column %s has text that is not UTF-8, "+
+						"whose invalid bytes become U+FFFD: --format sql keeps them", table.Columns[i])
 				}
-				r.members = append(r.members, newMember(table.columns[i], value))
+				r.Members = append(r.Members, NewMember(table.Columns[i], value))
 			}
 			if !yield(r, err) {
 				return

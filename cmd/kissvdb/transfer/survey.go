@@ -75,18 +75,18 @@ const statementOverhead = 8
 
 // survey reads the cluster's schema and the whole script.
 func (l *Loader) survey(ctx context.Context) (*survey, error) {
-	objects, err := listSchema(ctx, cluster{client: l.Client}, "true")
+	objects, err := ListSchema(ctx, Cluster{Client: l.Client}, "true")
 	if err != nil {
 		return nil, err
 	}
 	s := &survey{cascades: newCascades()}
 	for _, obj := range objects {
-		e := effectsOf(obj.sql)
+		e := effectsOf(obj.SQL)
 		s.onDelete = s.onDelete || e.onDelete
-		s.cascades.define(obj.sql, syntax.ParseChange(obj.sql), e)
+		s.cascades.define(obj.SQL, syntax.ParseChange(obj.SQL), e)
 	}
-	for in := s.open(l.src); ctx.Err() == nil; {
-		r, err := in.next()
+	for in := s.open(l.Input); ctx.Err() == nil; {
+		r, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			s.unfinished = s.unfinished || in.inTransaction
 			return s, nil
@@ -99,13 +99,13 @@ func (l *Loader) survey(ctx context.Context) (*survey, error) {
 }
 
 // open returns a reader for the surveyed script.
-func (s *survey) open(src *source) *session {
+func (s *survey) open(src *Input) *session {
 	return &session{script: newScriptReader(src), strict: s.onDelete && s.drops}
 }
 
-func (s *survey) add(r row, keysOff bool) {
-	e := effectsOf(r.stmt.sql)
-	change := syntax.ParseChange(r.stmt.sql)
+func (s *survey) add(r Row, keysOff bool) {
+	e := effectsOf(r.Statement.SQL)
+	change := syntax.ParseChange(r.Statement.SQL)
 	if e.deletes {
 		s.deletesParents = s.deletesParents || s.cascades.reachesParent(change.Target.Object)
 		s.deletesCopied = s.deletesCopied || s.copies
@@ -114,8 +114,8 @@ func (s *survey) add(r row, keysOff bool) {
 	s.cascades.follow(r, change, e, keysOff)
 	s.onDelete = s.onDelete || e.onDelete
 	s.statements++
-	s.size += len(r.stmt.sql) + statementOverhead
-	s.unfinished = s.unfinished || syntax.FirstWord(r.stmt.sql) == "ROLLBACK"
+	s.size += len(r.Statement.SQL) + statementOverhead
+	s.unfinished = s.unfinished || syntax.FirstWord(r.Statement.SQL) == "ROLLBACK"
 	s.drops = s.drops || e.drops
 	if e.deletes {
 		s.lastDeletion = s.statements
@@ -129,7 +129,7 @@ func (s *survey) add(r row, keysOff bool) {
 // would have no effect in SQLite by noOperation. The exception is a pragma that turns foreign keys off inside a
 // transaction, because obeying it can only keep rows.
 type session struct {
-	script rowReader
+	script Reader
 	// strict makes PRAGMA defer_foreign_keys count only inside a transaction, as in SQLite.
 	strict bool
 
@@ -138,14 +138,14 @@ type session struct {
 	beganOff      bool // whether foreign keys were off when the transaction began
 }
 
-func (s *session) next() (row, error) {
-	r, err := s.script.next()
+func (s *session) Next() (Row, error) {
+	r, err := s.script.Next()
 	switch {
 	case err != nil:
-	case hasNoEffect(r.stmt.sql) || !s.follow(r.stmt.sql):
-		r.stmt.sql = noOperation
-	case !utf8.ValidString(r.stmt.sql):
-		r.err = errNotUTF8
+	case hasNoEffect(r.Statement.SQL) || !s.follow(r.Statement.SQL):
+		r.Statement.SQL = NoOperation
+	case !utf8.ValidString(r.Statement.SQL):
+		r.Err = ErrNotUTF8
 	}
 	return r, err
 }

@@ -32,21 +32,21 @@ type tableOptions struct {
 	null        string         // the text of cells that stand for null
 	plain       bool           // whether to keep apostrophes that precede formulas
 	ids         []string       // columns that may hold the id, in order of preference
-	sql         *declaredTable // the destination table, or nil if the destination is not SQL
+	sql         *DeclaredTable // the destination table, or nil if the destination is not SQL
 	notes       io.Writer
 	progress    func() // called periodically while the file is scanned
 }
 
 // A tableReader yields the rows of a CSV or TSV file, once open has succeeded.
 type tableReader interface {
-	rowReader
+	Reader
 	open() error
 }
 
 // A table reads the rows of CSV and similar delimited text.
 type table struct {
 	*tableOptions
-	src     *source
+	src     *Input
 	dialect dialect
 	in      *recordReader
 
@@ -60,7 +60,7 @@ type table struct {
 	id          int      // the index of the id column, or -1 if there is none
 	anonymousID bool     // whether the id column has no name in the header
 	conversions []conversion
-	template    []member // a JSON member with the name of each column and no value
+	template    []Member // a JSON member with the name of each column and no value
 	trimmed     bool     // whether the note about trimmed whitespace has been printed
 	// postgresHint describes the first cell that suggests --dialect postgres, or is empty.
 	postgresHint string
@@ -69,7 +69,7 @@ type table struct {
 
 // open scans the whole table to infer its dialect and types, and rewinds to its first row.
 func (t *table) open() error {
-	head, err := t.src.text().Peek(headBytes)
+	head, err := t.src.Text().Peek(HeadBytes)
 	// The file is longer than head, so drop the last line, which may be incomplete.
 	if err == nil {
 		head = head[:bytes.LastIndexByte(head, '\n')+1]
@@ -140,18 +140,18 @@ func (t *table) inferTypes(columns []column) error {
 				null.line, name, null.cell)
 		}
 		if t.sql != nil {
-			t.sql.newTypes[name] = columns[i].sqlType(r)
+			t.sql.NewTypes[name] = columns[i].sqlType(r)
 		}
-		t.template = append(t.template, newMember(name, nil))
+		t.template = append(t.template, NewMember(name, nil))
 	}
 	return nil
 }
 
 // records returns a reader that parses the file from its beginning with dialect d.
 func (t *table) records(d dialect) *recordReader {
-	in := &recordReader{dialect: d, text: t.src.text(), line: t.skipLines}
+	in := &recordReader{dialect: d, text: t.src.Text(), line: t.skipLines}
 	// Skip Excel's "sep=" line. An error from Peek can be ignored, because the next read returns it again.
-	if head, _ := in.text.Peek(headBytes); !t.src.exact && delimiterLine.Match(head) {
+	if head, _ := in.text.Peek(HeadBytes); !t.src.exact && delimiterLine.Match(head) {
 		_, _ = in.nextLine() // cannot fail, because Peek has buffered the line
 	}
 	return in
@@ -273,19 +273,19 @@ func (t *table) unmark(cell string) string {
 	return cell
 }
 
-func (t *table) next() (row, error) {
+func (t *table) Next() (Row, error) {
 	rec, err := t.in.read()
 	for err == nil && rec.blank() {
 		rec, err = t.in.read()
 	}
 	if err != nil || rec.err != nil {
-		return row{line: rec.line, err: rec.err}, err
+		return Row{Line: rec.line, Err: rec.err}, err
 	}
-	r := row{line: rec.line, members: make([]member, 0, rec.filled()), columns: t.used}
+	r := Row{Line: rec.line, Members: make([]Member, 0, rec.filled()), Columns: t.used}
 	for i, c := range rec.cells {
 		if i >= len(t.names) {
 			if c.text() != "" {
-				r.err = t.widthError(rec)
+				r.Err = t.widthError(rec)
 			}
 			continue
 		}
@@ -295,12 +295,12 @@ func (t *table) next() (row, error) {
 		}
 		m := t.template[i]
 		if t.isNull(c) {
-			m.value = jsontext.Value("null")
-		} else if m.value, err = t.conversions[i].value(text); err != nil {
-			r.err = fmt.Errorf("column %s: %w", m.name, err)
+			m.Value = jsontext.Value("null")
+		} else if m.Value, err = t.conversions[i].value(text); err != nil {
+			r.Err = fmt.Errorf("column %s: %w", m.Name, err)
 		}
-		if m.value != nil {
-			r.members = append(r.members, m)
+		if m.Value != nil {
+			r.Members = append(r.Members, m)
 		}
 	}
 	return r, nil

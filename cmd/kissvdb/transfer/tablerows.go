@@ -23,64 +23,64 @@ const maxTerms = 100
 // result columns, and selectAll uses two for the table index and the type tags.
 const maxWidth = 1998
 
-// A tableRow is a row and its table.
-type tableRow struct {
-	table  *schemaTable
-	values []jsontext.Value
+// A TableRow is a row and its table.
+type TableRow struct {
+	Table  *Table
+	Values []jsontext.Value
 }
 
-// rows returns the rows of tables, table by table. A single query reads them all, so that
+// Rows returns the rows of tables, table by table. A single query reads them all, so that
 // they come from one snapshot.
-func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
-	return func(yield func(tableRow, error) bool) {
+func (c Cluster) Rows(ctx context.Context, tables []*Table) iter.Seq2[TableRow, error] {
+	return func(yield func(TableRow, error) bool) {
 		if len(tables) == 0 {
 			return
 		}
 		// A row of a very wide table arrives as two result rows (see selectTable). firstHalf holds the
 		// first until the second arrives.
 		var firstHalf []jsontext.Value
-		for r, err := range c.query(ctx, selectAll(tables)) {
+		for r, err := range c.Query(ctx, selectAll(tables)) {
 			number := 0
 			if err == nil {
 				number, err = strconv.Atoi(string(r[0]))
 			}
 			if err != nil {
-				yield(tableRow{}, err)
+				yield(TableRow{}, err)
 				return
 			}
 			t := tables[number]
 			values := r[2 : 2+selectedWidth(t)]
-			for i, tag := range unquote(r[1]) {
+			for i, tag := range Unquote(r[1]) {
 				switch tag {
 				case 't':
-					values[i] = quoteText(unquoteBlob(values[i]))
+					values[i] = QuoteText(UnquoteBlob(values[i]))
 				case '+', '-':
-					values[i] = jsontext.Value(strings.TrimPrefix(string(tag), "+") + infinite)
+					values[i] = jsontext.Value(strings.TrimPrefix(string(tag), "+") + Infinite)
 				}
 			}
-			if len(values) < len(t.columns) {
+			if len(values) < len(t.Columns) {
 				if firstHalf == nil {
 					firstHalf = values
 					continue
 				}
-				values, firstHalf = slices.Concat(firstHalf, values)[:len(t.columns)], nil
+				values, firstHalf = slices.Concat(firstHalf, values)[:len(t.Columns)], nil
 			}
-			if !yield(tableRow{table: t, values: values}, nil) {
+			if !yield(TableRow{Table: t, Values: values}, nil) {
 				return
 			}
 		}
 	}
 }
 
-// rowsInParts is like cluster.rows, but falls back to several smaller queries if the node refuses a query as
+// RowsInParts is like cluster.rows, but falls back to several smaller queries if the node refuses a query as
 // too large. It calls split() each time that happens.
-func (c cluster) rowsInParts(ctx context.Context, tables []*schemaTable, split func()) iter.Seq2[tableRow, error] {
-	return func(yield func(tableRow, error) bool) {
+func (c Cluster) RowsInParts(ctx context.Context, tables []*Table, split func()) iter.Seq2[TableRow, error] {
+	return func(yield func(TableRow, error) bool) {
 	parts:
 		for rest, size := tables, len(tables); len(rest) > 0; {
 			size = min(size, len(rest))
 			started := false
-			for r, err := range c.rows(ctx, rest[:size]) {
+			for r, err := range c.Rows(ctx, rest[:size]) {
 				if !started && size > 1 && isTooLarge(err) {
 					split()
 					size = (size + 1) / 2
@@ -107,7 +107,7 @@ func isTooLarge(err error) bool {
 // tables, a string with a one-character type tag for each column, and the column values. The tags mark
 // values that the API's JSON cannot represent: "+" and "-" are the infinities, and "t" is text, which is
 // sent as a blob because it need not be valid UTF-8.
-func selectAll(tables []*schemaTable) string {
+func selectAll(tables []*Table) string {
 	all := make([]selection, len(tables))
 	for i, t := range tables {
 		all[i] = selectTable(i, t)
@@ -116,7 +116,7 @@ func selectAll(tables []*schemaTable) string {
 	var tags, tagGroups, values []string
 	for i := range united.width {
 		tags = append(tags, fmt.Sprintf("CASE typeof(c%d) WHEN 'text' THEN 't'"+
-			" WHEN 'real' THEN iif(abs(c%[1]d)=%[2]s,iif(c%[1]d>0,'+','-'),'.') ELSE '.' END", i, infinite))
+			" WHEN 'real' THEN iif(abs(c%[1]d)=%[2]s,iif(c%[1]d>0,'+','-'),'.') ELSE '.' END", i, Infinite))
 		values = append(values, fmt.Sprintf("iif(typeof(c%d)='text',CAST(c%[1]d AS BLOB),c%[1]d)", i))
 	}
 	for group := range slices.Chunk(tags, maxTerms) {
@@ -133,17 +133,17 @@ type selection struct {
 }
 
 // selectedWidth returns the number of column values in each row that selectTable produces for t.
-func selectedWidth(t *schemaTable) int {
-	if len(t.columns) > maxWidth {
-		return (len(t.columns) + 1) / 2
+func selectedWidth(t *Table) int {
+	if len(t.Columns) > maxWidth {
+		return (len(t.Columns) + 1) / 2
 	}
-	return len(t.columns)
+	return len(t.Columns)
 }
 
 // selectTable returns a selection of all rows of t, each labeled with index. If t has more than maxWidth
 // columns, each row is split into two consecutive rows with half of the values each.
-func selectTable(index int, t *schemaTable) selection {
-	columns, from, width := quoteNames(t.columns), sqlite3.QuoteIdentifier(t.name), selectedWidth(t)
+func selectTable(index int, t *Table) selection {
+	columns, from, width := QuoteNames(t.Columns), sqlite3.QuoteIdentifier(t.Name), selectedWidth(t)
 	if width < len(columns) {
 		for i := range width {
 			second := "NULL"

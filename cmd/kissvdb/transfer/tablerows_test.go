@@ -48,7 +48,7 @@ func TestExportLargeSchema(t *testing.T) {
 			}
 			for i, line := range strings.Split(dump.String(), "\n")[2+c.tables:][:c.tables] {
 				if !strings.HasPrefix(line, fmt.Sprintf(`INSERT INTO "t%d"`, i)) || !strings.HasSuffix(line, want[i]) {
-					t.Fatalf("table %d: %s, want %s", i, clip(line), clip(want[i]))
+					t.Fatalf("table %d: %s, want %s", i, Clip(line), Clip(want[i]))
 				}
 			}
 		})

@@ -19,7 +19,7 @@ type tableWriter struct {
 	postgres  bool           // whether a postgresWriter writes the lines instead
 	idName    string         // the name of the first column if it holds ids, where 7 and "7" are equivalent
 	plain     bool           // whether to leave formula-like cells unescaped
-	sql       *declaredTable // the source table, or nil if the source is not SQL
+	sql       *DeclaredTable // the source table, or nil if the source is not SQL
 	marked    int            // the number of formula-like cells escaped with an apostrophe
 
 	out     *bufio.Writer
@@ -41,12 +41,12 @@ type tableColumn struct {
 // A lineWriter writes the lines of a table, once all rows have been observed.
 type lineWriter interface {
 	writeHeader()
-	writeRow(r *row)
+	writeRow(r *Row)
 }
 
 // encode writes a column for each member name that occurs. It spools the rows to a
 // temporary file, because the columns are known only after the last row.
-func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) error {
+func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[Row, error]) error {
 	scratch, err := os.CreateTemp("", "kissvdb-export-")
 	if err != nil {
 		return err
@@ -57,8 +57,8 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 		return err
 	}
 	t.out, t.indexes = out, map[string]int{}
-	kept := bufio.NewWriterSize(scratch, headBytes)
-	err = encodeJSON(kept, "", "\n", "\n", func(yield func(row, error) bool) {
+	kept := bufio.NewWriterSize(scratch, HeadBytes)
+	err = encodeJSON(kept, "", "\n", "\n", func(yield func(Row, error) bool) {
 		for r, err := range data {
 			t.observe(&r)
 			if !yield(r, err) {
@@ -78,12 +78,12 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 		return err
 	}
 	lines.writeHeader()
-	for in := (&jsonLines{text: bufio.NewReaderSize(scratch, headBytes)}); ; {
-		r, err := in.next()
+	for in := (&jsonLines{text: bufio.NewReaderSize(scratch, HeadBytes)}); ; {
+		r, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err = errors.Join(err, r.err); err != nil {
+		if err = errors.Join(err, r.Err); err != nil {
 			return err
 		}
 		lines.writeRow(&r)
@@ -103,24 +103,24 @@ func (t *tableWriter) ensureHeader() {
 
 // omits reports whether m is written as an empty cell. That is the case for an SQL NULL, unless the column
 // has a default value, because an import would then store the default instead of NULL.
-func (t *tableWriter) omits(m member) bool {
-	return t.sql != nil && m.value.Kind() == 'n' && !t.sql.column(m.name).hasDefault
+func (t *tableWriter) omits(m Member) bool {
+	return t.sql != nil && m.Value.Kind() == 'n' && !t.sql.column(m.Name).hasDefault
 }
 
-func (t *tableWriter) observe(r *row) {
-	for _, m := range r.members {
-		i, ok := t.indexes[m.name]
+func (t *tableWriter) observe(r *Row) {
+	for _, m := range r.Members {
+		i, ok := t.indexes[m.Name]
 		if !ok {
 			i = len(t.names)
-			t.indexes[m.name] = i
-			t.names = append(t.names, m.name)
+			t.indexes[m.Name] = i
+			t.names = append(t.names, m.Name)
 			t.columns = append(t.columns, tableColumn{})
 		}
 		c := &t.columns[i]
-		switch kind := m.value.Kind(); {
+		switch kind := m.Value.Kind(); {
 		case t.postgres: // The form of a cell does not depend on the rest of its column.
 		case kind == '"':
-			text := unquote(m.value)
+			text := Unquote(m.Value)
 			c.add(1, text)
 			c.showsJSON = true
 			c.asJSON = c.asJSON || strings.TrimSpace(text) == ""
@@ -145,15 +145,15 @@ func (t *tableWriter) writeHeader() {
 	t.write(cells, t.merging && t.delimiter == "\t")
 }
 
-func (t *tableWriter) writeRow(r *row) {
+func (t *tableWriter) writeRow(r *Row) {
 	cells := make([]string, len(t.names))
-	for _, m := range r.members {
-		switch i := t.indexes[m.name]; {
+	for _, m := range r.Members {
+		switch i := t.indexes[m.Name]; {
 		case t.omits(m):
 		case t.columns[i].asJSON:
-			cells[i] = string(m.value)
+			cells[i] = string(m.Value)
 		default:
-			cells[i] = t.mark(unquote(m.value))
+			cells[i] = t.mark(Unquote(m.Value))
 		}
 	}
 	t.write(cells, strings.Join(cells, "") == "")
@@ -171,7 +171,7 @@ func (t *tableWriter) mark(text string) string {
 // detects the right delimiter.
 func (t *tableWriter) write(cells []string, quoteFirst bool) {
 	for i, cell := range cells {
-		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+byteOrderMark) ||
+		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+ByteOrderMark) ||
 			strings.TrimSpace(cell) != cell {
 			cells[i] = quoteCell(cell)
 		}

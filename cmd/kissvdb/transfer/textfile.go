@@ -47,7 +47,7 @@ func listTextFiles(folder string, unreadable func(id string, err error)) (files 
 			unreadable(id, err)
 		case entry.IsDir() && strings.HasPrefix(entry.Name(), "."):
 			return fs.SkipDir
-		case entry.Type().IsRegular() && isTextFileID(id):
+		case entry.Type().IsRegular() && IsTextFileID(id):
 			files = append(files, textFile{id, name})
 		case entry.Type().IsRegular() && !strings.HasPrefix(entry.Name(), "."):
 			others = append(others, id)
@@ -81,12 +81,12 @@ func (f textFile) read(fallback encoding.Encoding) (string, error) {
 // on another system has the same text. Content that is not Unicode has the encoding fallback, unless that is nil.
 func decodeText(content []byte, fallback encoding.Encoding) (text string, err error) {
 	text = string(content)
-	switch wide := wideEncoding(content); {
+	switch wide := WideEncoding(content); {
 	case wide != nil:
 		text, err = decodeWide(text, wide)
 	case utf8.ValidString(text):
-	case fallback == nil || strings.HasPrefix(text, byteOrderMark):
-		err = errNotUTF8
+	case fallback == nil || strings.HasPrefix(text, ByteOrderMark):
+		err = ErrNotUTF8
 	default:
 		if text, err = fallback.NewDecoder().String(text); strings.ContainsRune(text, utf8.RuneError) {
 			err = errors.New("the text is neither Unicode nor in the --encoding")
@@ -95,7 +95,7 @@ func decodeText(content []byte, fallback encoding.Encoding) (text string, err er
 	if isBinary(text) {
 		return "", errNotText
 	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, byteOrderMark)), err
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, ByteOrderMark)), err
 }
 
 // isBinary reports whether text has a NUL, or as many control characters as UTF-16 that was not recognized.
@@ -116,7 +116,7 @@ func decodeWide(content string, charset encoding.Encoding) (string, error) {
 		return "", errNotText
 	}
 	encoded, err := charset.NewEncoder().String(text)
-	marked := strings.HasPrefix(text, byteOrderMark)
+	marked := strings.HasPrefix(text, ByteOrderMark)
 	isControl := func(r rune) bool { return !marked && unicode.IsControl(r) && !unicode.IsSpace(r) }
 	if err != nil || encoded != content || strings.ContainsFunc(text, isControl) {
 		return "", errNotText

@@ -30,11 +30,11 @@ func TestDecodeText(t *testing.T) {
 	if got, err := decodeText([]byte("A\xf1o"), charmap.Windows1252); got != "Año" || err != nil {
 		t.Errorf("Windows-1252: %q, %v", got, err)
 	}
-	if got, err := decodeText([]byte(byteOrderMark+"A\xf1o"), charmap.Windows1252); !errors.Is(err, errNotUTF8) {
+	if got, err := decodeText([]byte(ByteOrderMark+"A\xf1o"), charmap.Windows1252); !errors.Is(err, ErrNotUTF8) {
 		t.Errorf("damaged UTF-8: %q, %v", got, err)
 	}
 	for content, want := range map[string]error{
-		"A\xf1o":                    errNotUTF8,
+		"A\xf1o":                    ErrNotUTF8,
 		"\x89PNG\r\n\x1a\n\x00\x00": errNotText,
 		"\x1f\x04@\x048\x04":        errNotText,
 		"text\x00":                  errNotText,

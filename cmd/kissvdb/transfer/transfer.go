@@ -14,24 +14,24 @@ import (
 
 // chooseModel returns the model and the target for a location such as doc/books. notes receives notes
 // and warnings.
-func chooseModel(where, metric, vectorColumn string, notes io.Writer) (model, Target, error) {
+func chooseModel(where, metric, vectorColumn string, notes io.Writer) (Model, Target, error) {
 	if !slices.Contains([]client.Metric{"", client.Cosine, client.Dot, client.Euclidean}, client.Metric(metric)) {
 		return nil, Target{}, usage.Invalid("--metric", "must be cosine, dot or euclidean")
 	}
 	kind, name, named := strings.Cut(where, "/")
 	switch {
 	case kind == "state" && !named:
-		return keys{}, Target{Kind: KindKeys}, nil
+		return Keys{}, Target{Kind: KindKeys}, nil
 	case kind == "doc" && name != "":
-		return &documents{name: name}, Target{Kind: KindDocuments}, nil
+		return &Documents{Name: name}, Target{Kind: KindDocuments}, nil
 	case kind == "vector" && name != "":
-		v := &vectors{name: name, metric: client.Metric(metric), column: vectorColumn, notes: notes}
+		v := &Vectors{Name: name, Metric: client.Metric(metric), Column: vectorColumn, Notes: notes}
 		return v, Target{Kind: KindVectors}, nil
 	case kind == "sql" && !named:
-		return statements{}, Target{Kind: KindDatabase}, nil
+		return Statements{}, Target{Kind: KindDatabase}, nil
 	case kind == "sql" && name != "":
-		table := &sqlTable{declaredTable: newDeclaredTable(name, notes)}
-		return table, Target{Kind: KindTable, Table: table.declaredTable}, nil
+		table := &sqlTable{DeclaredTable: NewDeclaredTable(name, notes)}
+		return table, Target{Kind: KindTable, Table: table.DeclaredTable}, nil
 	}
 	return nil, Target{}, usage.Invalid(where, "is not state, doc/NAME, vector/NAME, sql or sql/TABLE")
 }

@@ -23,7 +23,7 @@ func start(t *testing.T) *client.Client {
 }
 
 // textFormats are the formats that every model supports.
-var textFormats = []format{formatJSONLines, formatJSON, formatCSV, formatTSV}
+var textFormats = []Format{JSONLines, JSON, CSV, TSV}
 
 // texts are strings that export and import are likely to corrupt.
 var texts = []string{
@@ -74,7 +74,7 @@ func TestResume(t *testing.T) {
 	if err != nil || all != (Result{Written: rows, Rejected: 1}) {
 		t.Fatalf("%+v, %v", all, err)
 	}
-	if wrote := int(c.Offset() - before); wrote < rows-first.Written-batchRows || wrote > rows-first.Written {
+	if wrote := int(c.Offset() - before); wrote < rows-first.Written-BatchRows || wrote > rows-first.Written {
 		t.Errorf("%d rows were written after the first %d of %d", wrote, first.Written, rows)
 	}
 	n := 0
@@ -101,7 +101,7 @@ func TestKeys(t *testing.T) {
 	for i, value := range slices.Concat(scalars, texts) {
 		raw := json.RawMessage(value)
 		if i >= len(scalars) {
-			raw = json.RawMessage(quote(value))
+			raw = json.RawMessage(Quote(value))
 		}
 		batch.Put(fmt.Sprint("k", i), raw)
 	}

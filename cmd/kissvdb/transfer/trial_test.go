@@ -6,11 +6,11 @@ import "testing"
 // these remain usable.
 func TestTrialSchemaStaysEmpty(t *testing.T) {
 	t.Parallel()
-	trial, err := openMemory()
+	trial, err := OpenMemory()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer trial.close()
+	defer trial.Close()
 	for _, sql := range []string{
 		"CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE)",
 		"CREATE VIRTUAL TABLE words USING fts5 (w)",
@@ -18,11 +18,11 @@ func TestTrialSchemaStaysEmpty(t *testing.T) {
 		"CREATE INDEX i ON t (a)",
 		"CREATE VIEW v AS SELECT shout(w) FROM t INDEXED BY i, words, boxes",
 	} {
-		if err := declare(trial, schemaObject{sql: sql}); err != nil {
+		if err := declare(trial, Object{SQL: sql}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if trial.exists(t.Context(), "SELECT 1 FROM sqlite_schema") {
+	if trial.Exists(t.Context(), "SELECT 1 FROM sqlite_schema") {
 		t.Error("sqlite_schema has rows")
 	}
 	for table, want := range map[string]string{"missing": "", "v": "no such function: shout"} {

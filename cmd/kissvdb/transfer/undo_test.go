@@ -96,7 +96,7 @@ func TestRestoreAs(t *testing.T) {
 	mustRun(t, c, library+`CREATE TABLE parts (id INTEGER PRIMARY KEY CHECK (parts.id > 0), book REFERENCES books ON DELETE CASCADE);
 		CREATE UNIQUE INDEX "on" ON parts (book) WHERE parts.id > 1; INSERT INTO parts VALUES (1, 5)`)
 	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
-		before := contents(t, cluster{client: c})
+		before := contents(t, Cluster{Client: c})
 		var changes string
 		for _, r := range []Restore{{As: "old books", DryRun: true}, {As: "old books"}} {
 			expectText(t, restore(t.Context(), listChanges(r, &changes), "sql/BOOKS"), "sql/old books 5+0")
@@ -108,7 +108,7 @@ func TestRestoreAs(t *testing.T) {
 		expectText(t, restore(t.Context(), Restore{As: "w"}, "sql/words"), "sql/w 1+0")
 		expectText(t, selectText(t, c, "SELECT rowid FROM w WHERE w MATCH 'three'"), "[70]")
 		mustRun(t, c, `INSERT INTO "old books" (before) VALUES (77); DROP TABLE "old books"; DROP TABLE w`)
-		expectText(t, contents(t, cluster{client: c}), before)
+		expectText(t, contents(t, Cluster{Client: c}), before)
 
 		expectText(t, restore(t.Context(), Restore{As: "p"}, "sql/parts"), "sql/p 1+0")
 		mustRun(t, c, "DELETE FROM books WHERE id = 5")

@@ -22,9 +22,9 @@ var compressedExtensions = []string{".gz", ".gzip", ".zst", ".zstd", ".bz2"}
 
 // hasMagic reports whether the file has a signature at offset. A negative offset counts
 // from the end.
-func (s *source) hasMagic(offset int64, signature string) bool {
+func (s *Input) hasMagic(offset int64, signature string) bool {
 	if offset < 0 {
-		offset += s.size
+		offset += s.Size
 	}
 	found := make([]byte, len(signature))
 	n, _ := s.file.ReadAt(found, offset) // a read error recurs later, when the file is parsed
@@ -32,7 +32,7 @@ func (s *source) hasMagic(offset int64, signature string) bool {
 }
 
 // unpack replaces a compressed file with a decompressed temporary copy.
-func (s *source) unpack() (err error) {
+func (s *Input) unpack() (err error) {
 	var content io.Reader
 	switch {
 	case s.hasMagic(0, "\x1f\x8b"):
@@ -60,20 +60,20 @@ func (s *source) unpack() (err error) {
 }
 
 // spool copies a stream to a temporary file, which becomes the file of the source.
-func (s *source) spool(r io.Reader) error {
+func (s *Input) spool(r io.Reader) error {
 	file, err := os.CreateTemp("", "kissvdb-import-")
 	if err != nil {
 		return err
 	}
 	s.closers = append(s.closers, func() error { return errors.Join(file.Close(), os.Remove(file.Name())) })
 	size, err := io.Copy(file, r)
-	s.file, s.size = file, size
+	s.file, s.Size = file, size
 	return err
 }
 
 // checkReadable recognizes unsupported binary formats, and returns an error that explains
 // how to convert the file.
-func (s *source) checkReadable() error {
+func (s *Input) checkReadable() error {
 	const spreadsheet = "save the sheet as CSV in the spreadsheet program, " +
 		"or convert it with: soffice --headless --convert-to csv FILE"
 	var what, how string
@@ -87,7 +87,7 @@ func (s *source) checkReadable() error {
 		how = `convert it to JSON Lines or CSV, for example with: ` +
 			`duckdb -c "COPY (FROM read_parquet('FILE')) TO 'rows.jsonl'"`
 	case s.hasMagic(0, "PGDMP"):
-		what, how = "an archive of pg_dump", exportTables
+		what, how = "an archive of pg_dump", ExportTables
 	case s.hasMagic(0, "ARROW1\x00"):
 		what = "Arrow (.arrow or .feather)"
 		how = "convert it to JSON Lines or CSV, for example with pandas.read_feather"
@@ -102,13 +102,13 @@ func (s *source) checkReadable() error {
 	return fmt.Errorf("the file is %s, which cannot be imported: %s", what, how)
 }
 
-func (s *source) isWorkbook() bool {
+func (s *Input) isWorkbook() bool {
 	head := s.head()
 	return bytes.Contains(head, []byte("xl/")) || bytes.Contains(head, []byte("opendocument.spreadsheet"))
 }
 
-func (s *source) head() []byte {
-	head := make([]byte, headBytes)
+func (s *Input) head() []byte {
+	head := make([]byte, HeadBytes)
 	n, _ := s.file.ReadAt(head, 0) // a read error recurs later, when the file is parsed
 	return head[:n]
 }
@@ -116,13 +116,13 @@ func (s *source) head() []byte {
 // detectFormat determines the file's format. It tries the file's signature, then the format that the user named
 // with --format, and then the file name extension. For a compressed file without a known extension, it
 // guesses from the content.
-func (s *source) detectFormat(named string) (format, error) {
+func (s *Input) detectFormat(named string) (Format, error) {
 	path, kind := s.path, s.target.Kind
 	if s.hasMagic(0, sqliteMagic) {
-		return formatSQLite, checkFormat(formatSQLite, kind)
+		return SQLite, checkFormat(SQLite, kind)
 	}
 	if s.hasMagic(0, npyMagic) {
-		return formatNPY, checkFormat(formatNPY, kind)
+		return NPY, checkFormat(NPY, kind)
 	}
 	for _, extension := range compressedExtensions {
 		if strings.HasSuffix(strings.ToLower(path), extension) {
@@ -131,17 +131,17 @@ func (s *source) detectFormat(named string) (format, error) {
 	}
 	// ".geojson" is not in the extensions map because Export cannot write GeoJSON.
 	if strings.EqualFold(filepath.Ext(path), ".geojson") {
-		named = cmp.Or(named, string(formatJSON))
+		named = cmp.Or(named, string(JSON))
 	}
 	f, err := findFormat(named, path, kind)
 	if err != nil && named == "" && s.unpacked {
 		f, err = findFormat("", "-", kind)
-		start := bytes.TrimLeft(s.head(), byteOrderMark+" \t\r\n")
-		if f != formatSQL && bytes.IndexAny(start, "{[") != 0 {
-			f = formatCSV
+		start := bytes.TrimLeft(s.head(), ByteOrderMark+" \t\r\n")
+		if f != SQL && bytes.IndexAny(start, "{[") != 0 {
+			f = CSV
 		}
 	}
-	isText := kind == KindDocuments && named == "" && isTextFileID(filepath.Base(path))
+	isText := kind == KindDocuments && named == "" && IsTextFileID(filepath.Base(path))
 	if option, ok := errors.AsType[*usage.Error](err); ok && isText {
 		option.Reason += "; to store a text as one document, import its folder"
 	}
@@ -154,6 +154,6 @@ func (s *source) detectFormat(named string) (format, error) {
 // sqliteMagic is the signature of a SQLite file.
 const sqliteMagic = "SQLite format 3\x00"
 
-// exportTables tells the user how to bring the tables of another database system.
-const exportTables = "export each table as CSV with a header, and import that into sql/TABLE, " +
+// ExportTables tells the user how to bring the tables of another database system.
+const ExportTables = "export each table as CSV with a header, and import that into sql/TABLE, " +
 	"with --dialect postgres if it comes from PostgreSQL; for MySQL, use SELECT ... INTO OUTFILE and --dialect mysql"

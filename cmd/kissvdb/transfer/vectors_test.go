@@ -49,7 +49,7 @@ func TestVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, format := range append(textFormats, formatNPY) {
+	for _, format := range append(textFormats, NPY) {
 		t.Run(string(format), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "v."+string(format))
 			if n, err := (&Export{Client: c, From: "vector/from", File: file, Report: t.Output()}).Run(t.Context()); err != nil || n != len(texts) {

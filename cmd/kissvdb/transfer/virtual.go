@@ -20,16 +20,16 @@ type virtualTable struct {
 
 var createVirtual = regexp.MustCompile(`(?i)^\s*CREATE\s+VIRTUAL\b`)
 
-// isVirtual reports whether sql creates a virtual table.
-func isVirtual(sql string) bool { return createVirtual.MatchString(sql) }
+// IsVirtual reports whether sql creates a virtual table.
+func IsVirtual(sql string) bool { return createVirtual.MatchString(sql) }
 
 // fullTextOptions are the options that decide what FTS5 stores. FTS5 accepts abbreviations, which it tries in this
 // order.
 var fullTextOptions = []string{"content", "contentless_delete", "contentless_unindexed", "columnsize"}
 
-// parseVirtual parses a statement of sqlite_schema.
-func parseVirtual(sql string) (v virtualTable) {
-	if !isVirtual(sql) {
+// ParseVirtual parses a statement of sqlite_schema.
+func ParseVirtual(sql string) (v virtualTable) {
+	if !IsVirtual(sql) {
 		return v
 	}
 	v.module = syntax.ParseChange(sql).Operand
@@ -53,8 +53,8 @@ func parseVirtual(sql string) (v virtualTable) {
 
 func (v virtualTable) isFullText() bool { return v.module == "fts5" }
 
-// externalContent returns the table or view whose rows a full-text table indexes, or "" if there is none.
-func (v virtualTable) externalContent() string { return v.options["content"] }
+// ExternalContent returns the table or view whose rows a full-text table indexes, or "" if there is none.
+func (v virtualTable) ExternalContent() string { return v.options["content"] }
 
 // isOnlyIndex reports whether v is a full-text table that is contentless or has external content.
 func (v virtualTable) isOnlyIndex() bool {
@@ -74,81 +74,81 @@ func (v virtualTable) unusedShadows() (suffixes []string) {
 	return suffixes
 }
 
-// shadowsAny reports whether SQLite takes one of objects for a shadow table of obj, which must then be created last.
-func (obj *schemaObject) shadowsAny(objects []schemaObject) bool {
-	return slices.ContainsFunc(parseVirtual(obj.sql).unusedShadows(), func(suffix string) bool {
-		return findObject(objects, schemaObject{name: obj.name + suffix}) != nil
+// ShadowsAny reports whether SQLite takes one of objects for a shadow table of obj, which must then be created last.
+func (obj *Object) ShadowsAny(objects []Object) bool {
+	return slices.ContainsFunc(ParseVirtual(obj.SQL).unusedShadows(), func(suffix string) bool {
+		return FindObject(objects, Object{Name: obj.Name + suffix}) != nil
 	})
 }
 
-// hasRows reports whether obj is a table whose rows are copied. Other tables derive their rows or do not keep them.
-func (obj *schemaObject) hasRows() bool {
-	v := parseVirtual(obj.sql)
-	return obj.table != nil && !v.isOnlyIndex() && v.module != "fts5vocab"
+// HasRows reports whether obj is a table whose rows are copied. Other tables derive their rows or do not keep them.
+func (obj *Object) HasRows() bool {
+	v := ParseVirtual(obj.SQL)
+	return obj.Table != nil && !v.isOnlyIndex() && v.module != "fts5vocab"
 }
 
 // fullText describes what the copy of a full-text table needs besides its definition and its rows.
 type fullText struct {
-	settings []dumpStatement // restore the configuration, such as the rank function
-	rebuilds bool            // whether the index can be built from external content
-	lost     bool            // whether the index has entries that a copy will lack
+	Settings []Statement // restore the configuration, such as the rank function
+	Rebuilds bool        // whether the index can be built from external content
+	lost     bool        // whether the index has entries that a copy will lack
 }
 
 // readFullText examines obj, and returns the zero value unless it is a full-text table.
-func readFullText(ctx context.Context, db database, obj schemaObject) (f fullText, err error) {
-	v := parseVirtual(obj.sql)
+func readFullText(ctx context.Context, db DB, obj Object) (f fullText, err error) {
+	v := ParseVirtual(obj.SQL)
 	if !v.isFullText() {
 		return f, nil
 	}
-	if f.settings, err = fullTextSettings(ctx, db, obj); err != nil || !v.isOnlyIndex() {
+	if f.Settings, err = fullTextSettings(ctx, db, obj); err != nil || !v.isOnlyIndex() {
 		return f, err
 	}
-	if f.rebuilds, err = canRebuild(ctx, db, obj); err != nil || f.rebuilds {
+	if f.Rebuilds, err = CanRebuild(ctx, db, obj); err != nil || f.Rebuilds {
 		return f, err
 	}
-	entries := obj.name + "_docsize"
+	entries := obj.Name + "_docsize"
 	if v.options["columnsize"] == "0" {
-		entries = obj.name + "_idx"
+		entries = obj.Name + "_idx"
 	}
 	f.lost, err = hasAnyRow(ctx, db, entries)
 	return f, err
 }
 
 // fullTextSettings returns the statements that restore the configuration of a full-text table.
-func fullTextSettings(ctx context.Context, db database, obj schemaObject) (settings []dumpStatement, err error) {
-	into := schemaTable{name: obj.name, columns: []string{obj.name, "rank"}}
-	query := "SELECT k, v FROM " + sqlite3.QuoteIdentifier(obj.name+"_config") + " WHERE k <> 'version'"
-	for r, err := range db.query(ctx, query) {
+func fullTextSettings(ctx context.Context, db DB, obj Object) (settings []Statement, err error) {
+	into := Table{Name: obj.Name, Columns: []string{obj.Name, "rank"}}
+	query := "SELECT k, v FROM " + sqlite3.QuoteIdentifier(obj.Name+"_config") + " WHERE k <> 'version'"
+	for r, err := range db.Query(ctx, query) {
 		if err != nil {
 			return nil, err
 		}
-		setting := dumpStatement{sql: into.insert(), values: r}
-		settings = append(settings, dumpStatement{sql: setting.text()})
+		setting := Statement{SQL: into.Insert(), Values: r}
+		settings = append(settings, Statement{SQL: setting.Text()})
 	}
 	return settings, nil
 }
 
 var missingContent = regexp.MustCompile(`no such (table|column): `)
 
-// canRebuild reports whether obj is a full-text table whose external content exists, with all its columns.
-func canRebuild(ctx context.Context, db database, obj schemaObject) (bool, error) {
-	if parseVirtual(obj.sql).externalContent() == "" {
+// CanRebuild reports whether obj is a full-text table whose external content exists, with all its columns.
+func CanRebuild(ctx context.Context, db DB, obj Object) (bool, error) {
+	if ParseVirtual(obj.SQL).ExternalContent() == "" {
 		return false, nil
 	}
-	_, err := hasAnyRow(ctx, db, obj.name)
+	_, err := hasAnyRow(ctx, db, obj.Name)
 	if err != nil && missingContent.MatchString(err.Error()) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-func hasAnyRow(ctx context.Context, db database, table string) (bool, error) {
-	rows, err := queryTexts(ctx, db, "SELECT '' FROM "+sqlite3.QuoteIdentifier(table)+" LIMIT 1")
+func hasAnyRow(ctx context.Context, db DB, table string) (bool, error) {
+	rows, err := QueryTexts(ctx, db, "SELECT '' FROM "+sqlite3.QuoteIdentifier(table)+" LIMIT 1")
 	return len(rows) > 0, err
 }
 
-// rebuild returns the statement that indexes the content of a full-text table again.
-func rebuild(table string) string {
+// Rebuild returns the statement that indexes the content of a full-text table again.
+func Rebuild(table string) string {
 	name := sqlite3.QuoteIdentifier(table)
 	return "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"
 }
@@ -164,12 +164,12 @@ func (e *IncompleteError) Error() string {
 		"insert the rows into the copy again, or restore a whole backup", strings.Join(e.Tables, ", sql/"))
 }
 
-// checkComplete returns an *IncompleteError if a copy of objects lacks the rows of a table.
-func checkComplete(objects []schemaObject) error {
+// CheckComplete returns an *IncompleteError if a copy of objects lacks the rows of a table.
+func CheckComplete(objects []Object) error {
 	var tables []string
 	for _, obj := range objects {
-		if obj.table != nil && obj.table.fullText.lost {
-			tables = append(tables, obj.name)
+		if obj.Table != nil && obj.Table.FullText.lost {
+			tables = append(tables, obj.Name)
 		}
 	}
 	if tables == nil {

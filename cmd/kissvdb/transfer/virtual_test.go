@@ -133,7 +133,7 @@ func TestEveryKindOfTable(t *testing.T) {
 func TestEveryModuleIsCovered(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
-	modules, err := queryTexts(t.Context(), cluster{client: c}, "SELECT name FROM pragma_module_list ORDER BY 1")
+	modules, err := QueryTexts(t.Context(), Cluster{Client: c}, "SELECT name FROM pragma_module_list ORDER BY 1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +197,7 @@ func TestFinalComments(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	copyThrough(t, from, "sql", to, "sql", formatSQL)
+	copyThrough(t, from, "sql", to, "sql", SQL)
 	expectText(t, selectText(t, to, "SELECT * FROM v LEFT JOIN t INDEXED BY i"), `["--" null]`)
 }
 
