@@ -19,7 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/settings"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
@@ -98,7 +98,7 @@ func (t *Target) clientConfig(urls []string, retryFor time.Duration) (client.Con
 		cfg.HTTP = &http.Client{Transport: &http.Transport{
 			DialTLSContext:      dial,
 			IdleConnTimeout:     callTimeout,
-			MaxIdleConnsPerHost: transfer.Concurrency,
+			MaxIdleConnsPerHost: bulk.Concurrency,
 		}}
 	}
 	return cfg, nil

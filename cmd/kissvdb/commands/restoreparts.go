@@ -13,6 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/settings"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/partial"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
@@ -40,8 +42,8 @@ type restoredParts struct {
 	DryRun   bool           `json:"dry_run"`
 	Parts    []restoredPart `json:"parts"`
 
-	SchemaChanges []transfer.SchemaChange `json:"schema_changes"`
-	Differences   *offline.Differences    `json:"differences,omitempty"`
+	SchemaChanges []partial.SchemaChange `json:"schema_changes"`
+	Differences   *offline.Differences   `json:"differences,omitempty"`
 }
 
 // restoredPart counts the items of a collection, a table or a range of keys.
@@ -72,16 +74,16 @@ func (c *Restore) copyParts(ctx context.Context, p *Program, to offline.RestoreP
 	defer stop()
 	out := p.printer(c.Output)
 	lines := c.Output != results.JSON && c.Output != results.JSONLines
-	all, rejected := restoredParts{DryRun: c.DryRun, SchemaChanges: []transfer.SchemaChange{}}, 0
+	all, rejected := restoredParts{DryRun: c.DryRun, SchemaChanges: []partial.SchemaChange{}}, 0
 	var printErr error
-	restore.Change = func(change transfer.SchemaChange) {
+	restore.Change = func(change partial.SchemaChange) {
 		all.SchemaChanges = append(all.SchemaChanges, change)
 		if lines && c.DryRun {
 			line := fmt.Sprintf("%s: would %s the %s %s", change.Part, change.Action, change.Type, change.Name)
 			printErr = errors.Join(printErr, out.Text(line))
 		}
 	}
-	restore.Done = func(name string, done transfer.Result) {
+	restore.Done = func(name string, done bulk.Result) {
 		if lines {
 			printErr = errors.Join(printErr, out.Text(name+": "+c.summarize(done)))
 		}
@@ -123,18 +125,18 @@ func (c *Restore) copyParts(ctx context.Context, p *Program, to offline.RestoreP
 }
 
 // newRestore checks the flags, and returns the restore that they describe.
-func (c *Restore) newRestore(p *Program) (*transfer.Restore, error) {
+func (c *Restore) newRestore(p *Program) (*partial.Restore, error) {
 	switch {
 	case len(c.Only) == 0:
 		return nil, usage.Invalid("--only", "is required with --into: what to copy, such as doc/books,sql/orders")
 	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && p.env()["DATA_DIR"] == "":
 		return nil, usage.Invalid("--into", "excludes --data-dir, --if-empty, --if-exists and --if-node")
 	}
-	restore := &transfer.Restore{
+	restore := &partial.Restore{
 		Overwrite: c.Overwrite, KeepOrphans: c.KeepOrphans, DryRun: c.DryRun, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}
 	for _, text := range c.Only {
-		pattern, err := transfer.ParsePattern(text)
+		pattern, err := partial.ParsePattern(text)
 		if err != nil {
 			return nil, err
 		}
@@ -165,7 +167,7 @@ func (r *PartialRestore) connect(ctx context.Context) (*client.Client, error) {
 }
 
 // summarize formats the item counts for one restored collection, table or range of keys.
-func (r *PartialRestore) summarize(done transfer.Result) string {
+func (r *PartialRestore) summarize(done bulk.Result) string {
 	restored, existing := "restored", "kept"
 	if r.DryRun {
 		restored, existing = "to restore", "to keep"

@@ -10,6 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/settings"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/folder"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
@@ -123,11 +125,11 @@ func (c *Import) importFolder(ctx context.Context, p *Program) error {
 		return err
 	}
 	defer node.Close()
-	done, err := (&transfer.FolderImport{
+	done, err := (&folder.Import{
 		Client: node, Into: c.Into, Folder: string(c.File), Source: c.Source, Encoding: c.Encoding, Prune: c.Prune,
 		Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
-	if done == (transfer.FolderResult{}) {
+	if done == (folder.Result{}) {
 		return err
 	}
 	_, printErr := fmt.Fprintf(p.Stdout, "%s: %s written%s%s\n", c.Into, results.Count(done.Written, "file"),
@@ -147,7 +149,7 @@ func (c *Import) importFile(ctx context.Context, p *Program) error {
 	defer node.Close()
 	done, err := (&transfer.Import{
 		Client: node, Into: c.Into, File: string(c.File), Stdin: p.Stdin,
-		Options: transfer.Options{
+		Options: formats.Options{
 			Format: c.Format, Encoding: c.Encoding, Dialect: c.Dialect, SkipLines: int(c.SkipLines),
 			Delimiter: c.Delimiter, Decimal: c.Decimal, Quotes: c.Quotes, Null: c.Null, Plain: c.Plain,
 			Columns: c.Columns, Types: c.Types, IDColumn: c.IDColumn, NewIDs: c.NewIDs,

@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldump"
 )
 
 const (
@@ -40,10 +43,10 @@ func rebuildOf(table, constraint string) string {
 }
 
 // populatedRows returns the rows and the references in the tables of populated.
-func populatedRows(t *testing.T, db DB) (all []string) {
+func populatedRows(t *testing.T, db sqldb.DB) (all []string) {
 	t.Helper()
 	for _, table := range []string{"a", "p", "cascades", "nulls"} {
-		rows, err := QueryTexts(t.Context(), db, fmt.Sprintf(
+		rows, err := sqldb.QueryTexts(t.Context(), db, fmt.Sprintf(
 			"SELECT '%s' || id FROM %[1]s UNION SELECT '%[1]s' || id || '>' || up FROM %[1]s WHERE up", table))
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +59,7 @@ func populatedRows(t *testing.T, db DB) (all []string) {
 // keptBySQLite returns what is left after SQLite, with foreign keys on, has run a script up to its first error.
 func keptBySQLite(t *testing.T, setup, script string) []string {
 	t.Helper()
-	twin, err := OpenFile("twin", "memory")
+	twin, err := sqldb.OpenFile("twin", "memory")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +73,7 @@ func keptBySQLite(t *testing.T, setup, script string) []string {
 
 func expectKept(t *testing.T, c *client.Client, want []string) {
 	t.Helper()
-	got := populatedRows(t, Cluster{Client: c})
+	got := populatedRows(t, sqldb.Cluster{Client: c})
 	if slices.ContainsFunc(want, func(row string) bool { return !slices.Contains(got, row) }) {
 		t.Errorf("the cluster has %v, but SQLite keeps %v", got, want)
 	}
@@ -78,20 +81,20 @@ func expectKept(t *testing.T, c *client.Client, want []string) {
 
 var (
 	// inSteps divides a transaction between any two statements.
-	inSteps = Limits{Request: 1, Transaction: MaxScript, Step: 1}
+	inSteps = sqldump.Limits{Request: 1, Transaction: sqldump.MaxScript, Step: 1}
 	// noTransaction leaves no room for a transaction.
-	noTransaction = Limits{Request: 1}
+	noTransaction = sqldump.Limits{Request: 1}
 )
 
 // TestRebuildsKeepRows checks that a script loses no row that it keeps in SQLite, however it is divided.
 func TestRebuildsKeepRows(t *testing.T) {
 	t.Parallel()
-	const defers, tooLarge, violation = DeferKeys + ";", "committed in parts", "FOREIGN KEY"
+	const defers, tooLarge, violation = bulk.DeferKeys + ";", "committed in parts", "FOREIGN KEY"
 	a, p := rebuildOf("a", ""), rebuildOf("p", "")
 	c := startSQL(t)
 	for _, tt := range []struct{ name, setup, script, failure, failureInParts string }{
 		{"Drizzle", "", keysOff + a + keysOn + p, "", tooLarge},
-		{"Prisma", blocksDeletion, defers + keysOff + a + p + keysOn + NoOperation, "", tooLarge},
+		{"Prisma", blocksDeletion, defers + keysOff + a + p + keysOn + bulk.NoOperation, "", tooLarge},
 		{"no pragma", "", p, "", ""},
 		{"deferred", "", "BEGIN;" + defers + p + "COMMIT;", "", ""},
 		{"transaction", "", keysOff + "BEGIN;" + a + p + "PRAGMA foreign_key_check; COMMIT;" + keysOn, "", tooLarge},
@@ -114,7 +117,7 @@ func TestRebuildsKeepRows(t *testing.T) {
 		{"cut off", "", "BEGIN; DROP TABLE p;", "COMMIT", "COMMIT"},
 		{"rolled back", "", "BEGIN; DROP TABLE p; ROLLBACK;", "COMMIT", "COMMIT"},
 	} {
-		for way, limits := range map[string]Limits{"request": {}, "steps": inSteps, "parts": noTransaction} {
+		for way, limits := range map[string]sqldump.Limits{"request": {}, "steps": inSteps, "parts": noTransaction} {
 			t.Run(tt.name+"/"+way, func(t *testing.T) {
 				dropAll(t, c)
 				mustRun(t, c, populated+tt.setup)
@@ -156,7 +159,7 @@ func TestDumpsInParts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dropAll(t, c)
 			mustRun(t, c, populated+tt.setup)
-			want := populatedRows(t, Cluster{Client: c})
+			want := populatedRows(t, sqldb.Cluster{Client: c})
 			if tt.failure == "" {
 				want = keptBySQLite(t, populated+tt.setup, keysOff+tt.script)
 			}
@@ -173,7 +176,7 @@ func TestDumpsInParts(t *testing.T) {
 func TestTransactionOnlyIfNeeded(t *testing.T) {
 	t.Parallel()
 	const refresh, fresh = "DELETE FROM t; INSERT INTO t VALUES (1);", "CREATE TABLE t (a); INSERT INTO t VALUES (1);"
-	filler := strings.Repeat("INSERT INTO filler VALUES (1);", BatchRows)
+	filler := strings.Repeat("INSERT INTO filler VALUES (1);", bulk.BatchRows)
 	c := startSQL(t)
 	for _, tt := range []struct {
 		name, setup, script string
@@ -208,8 +211,8 @@ func TestLongRebuild(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
 	mustRun(t, c, populated+"CREATE TABLE filler (a);")
-	want := populatedRows(t, Cluster{Client: c})
-	filler := strings.Repeat("INSERT INTO filler VALUES (length('"+strings.Repeat("x", MaxScript/100)+"'));\n", 100)
+	want := populatedRows(t, sqldb.Cluster{Client: c})
+	filler := strings.Repeat("INSERT INTO filler VALUES (length('"+strings.Repeat("x", sqldump.MaxScript/100)+"'));\n", 100)
 	for _, tt := range [][3]string{{"NOT NULL", "line 104, INSERT INTO fresh", "[0]"}, {"", "", "[100]"}} {
 		if _, report := importText(t, c, "sql", "a.sql", keysOff+filler+rebuildOf("p", tt[0]), Import{}); !mentions(report, tt[1]) {
 			t.Errorf("the report is %q, want %q", report, tt[1])
@@ -234,9 +237,9 @@ func TestInterruptedRebuild(t *testing.T) {
 	nodes := startSQLCluster(t)
 	c := nodes.Client()
 	mustRun(t, c, populated)
-	want := populatedRows(t, Cluster{Client: c})
+	want := populatedRows(t, sqldb.Cluster{Client: c})
 	// After the filler, a full batch would end between DROP TABLE and RENAME.
-	filler := strings.Repeat("UPDATE p SET up = up;", BatchRows-4)
+	filler := strings.Repeat("UPDATE p SET up = up;", bulk.BatchRows-4)
 	for script, im := range map[string]Import{
 		keysOff + rebuildOf("p", ""):          {limits: inSteps},
 		keysOff + filler + rebuildOf("p", ""): {limits: noTransaction, KeepOrphans: true},

@@ -14,6 +14,11 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldump"
 )
 
 // An Export writes data from a cluster to a file.
@@ -35,7 +40,7 @@ type Export struct {
 
 // Run exports the data and returns the number of rows. After an *sqldb.IncompleteError, the file has all other data.
 func (ex *Export) Run(ctx context.Context) (written int, err error) {
-	bar := NewBar(ex.Bar)
+	bar := bulk.NewBar(ex.Bar)
 	defer bar.Clear()
 	count := func() {
 		written++
@@ -46,7 +51,7 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	encoder, err := NewEncoder(ex.File, Options{Format: ex.Format, Dialect: ex.Dialect, Plain: ex.Plain}, target)
+	encoder, err := formats.NewEncoder(ex.File, formats.Options{Format: ex.Format, Dialect: ex.Dialect, Plain: ex.Plain}, target)
 	if err != nil {
 		return 0, err
 	}
@@ -63,8 +68,8 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 		err := ex.dump(ctx, encoder.Format, table, notes, count)
 		return written, err
 	}
-	data := func(yield func(Row, error) bool) {
-		for r, err := range model.(Lister).Read(ctx, ex.Client) {
+	data := func(yield func(row.Row, error) bool) {
+		for r, err := range model.(bulk.Lister).Read(ctx, ex.Client) {
 			if err == nil {
 				count()
 			}
@@ -72,15 +77,15 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 				return
 			}
 		}
-		if collection, ok := model.(*Documents); ok && written == 0 {
+		if collection, ok := model.(*bulk.Documents); ok && written == 0 {
 			fmt.Fprintf(notes, "note: the collection %s has no documents; kissvdb doc list shows the others\n",
 				collection.Name)
 		}
 	}
 	switch {
-	case encoder.Format == NPY:
-		err = replaceFile(ex.File+SidecarSuffix, func(sidecar *os.File) error {
-			return replaceFile(ex.File, func(f *os.File) error { return EncodeNPY(f, sidecar, data) })
+	case encoder.Format == formats.NPY:
+		err = replaceFile(ex.File+formats.SidecarSuffix, func(sidecar *os.File) error {
+			return replaceFile(ex.File, func(f *os.File) error { return formats.EncodeNPY(f, sidecar, data) })
 		})
 	case ex.File == "-":
 		err = encoder.Encode(ex.Stdout, data)
@@ -96,13 +101,13 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 
 // dump writes a dump of table, or of the whole SQL database if table is nil. It calls
 // count for each row of the table, or for each statement of the database.
-func (ex *Export) dump(ctx context.Context, format Format, table *sqlTable, notes io.Writer, count func()) error {
+func (ex *Export) dump(ctx context.Context, format formats.Format, table *sqlTable, notes io.Writer, count func()) error {
 	var only []string
 	if table != nil {
 		only = []string{table.Name}
 	}
-	db := Cluster{Client: ex.Client}
-	objects, err := ReadSchema(ctx, db, only...)
+	db := sqldb.Cluster{Client: ex.Client}
+	objects, err := sqldb.ReadSchema(ctx, db, only...)
 	if err != nil {
 		return err
 	}
@@ -110,9 +115,9 @@ func (ex *Export) dump(ctx context.Context, format Format, table *sqlTable, note
 		fmt.Fprintln(notes, "warning: the schema is too large for one query, so the tables are read at different "+
 			"moments: for a consistent copy, pause the writes or take a backup")
 	})
-	stmts := func(yield func(Statement, error) bool) {
-		for c, err := range OfCluster(ctx, db, objects, split, only...) {
-			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(SequenceTable)
+	stmts := func(yield func(row.Statement, error) bool) {
+		for c, err := range sqldump.OfCluster(ctx, db, objects, split, only...) {
+			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sqldb.SequenceTable)
 			if table == nil || c.Values != nil && !strings.HasPrefix(c.SQL, intoSequence) {
 				count()
 			}
@@ -123,13 +128,13 @@ func (ex *Export) dump(ctx context.Context, format Format, table *sqlTable, note
 	}
 	switch {
 	case ex.File == "-":
-		err = WriteScript(ex.Stdout, stmts)
-	case format == SQLite:
-		err = replaceFile(ex.File, func(f *os.File) error { return WriteFile(f.Name(), stmts) })
+		err = sqldump.WriteScript(ex.Stdout, stmts)
+	case format == formats.SQLite:
+		err = replaceFile(ex.File, func(f *os.File) error { return sqldump.WriteFile(f.Name(), stmts) })
 	default:
-		err = replaceFile(ex.File, func(f *os.File) error { return WriteScript(f, stmts) })
+		err = replaceFile(ex.File, func(f *os.File) error { return sqldump.WriteScript(f, stmts) })
 	}
-	return cmp.Or(err, CheckComplete(objects))
+	return cmp.Or(err, sqldb.CheckComplete(objects))
 }
 
 // checkTable returns an *sqldb.IncompleteError if the exported rows of a table lack their text. The table may be nil.
@@ -138,8 +143,8 @@ func (ex *Export) checkTable(ctx context.Context, table *sqlTable) error {
 	if table == nil || !table.HasHidden(table.Name) {
 		return nil
 	}
-	objects, err := ReadSchema(ctx, Cluster{Client: ex.Client}, table.Name)
-	return cmp.Or(err, CheckComplete(objects))
+	objects, err := sqldb.ReadSchema(ctx, sqldb.Cluster{Client: ex.Client}, table.Name)
+	return cmp.Or(err, sqldb.CheckComplete(objects))
 }
 
 // replaceFile replaces a file atomically once its new content is synced. Anything other

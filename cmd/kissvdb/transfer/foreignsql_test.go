@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
 )
 
 // TestForeignScripts checks that a script for another system fails with advice, however it begins, and that other
@@ -46,7 +48,7 @@ func TestForeignScripts(t *testing.T) {
 func TestOtherDelimiter(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
-	postgres := Import{Options: Options{Dialect: DialectPostgres}}
+	postgres := Import{Options: formats.Options{Dialect: formats.DialectPostgres}}
 	for i, tt := range []struct {
 		name, text, want string
 		im               Import
@@ -57,7 +59,7 @@ func TestOtherDelimiter(t *testing.T) {
 		{"a.csv", "id;last, first;age\n1;Lee, Ann;7\n", "--delimiter ';'", postgres},
 		{"a.tsv", "id,name\n1,Ann\n", "--delimiter ','", postgres},
 		{"a.tsv", "id;name\n1;Ann\n", "--delimiter ';'", Import{}},
-		{"a.csv", "1,Ann\n", "--delimiter ','", Import{Options: Options{Dialect: DialectMySQL, Columns: "id,name"}}},
+		{"a.csv", "1,Ann\n", "--delimiter ','", Import{Options: formats.Options{Dialect: formats.DialectMySQL, Columns: "id,name"}}},
 		{"a.csv", "tags\na;b\n", "", postgres},
 		{"a.csv", "name,a|b\nAnn,x\n", "", postgres},
 		{"a.csv", "\"a;b\"\nx\n", "", postgres},

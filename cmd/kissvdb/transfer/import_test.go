@@ -13,6 +13,9 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
 func writeFile(t *testing.T, name, content string) string {
@@ -25,7 +28,7 @@ func writeFile(t *testing.T, name, content string) string {
 }
 
 // importText imports a file, and returns the report followed by any error.
-func importText(t *testing.T, c *client.Client, into, name, content string, im Import) (Result, string) {
+func importText(t *testing.T, c *client.Client, into, name, content string, im Import) (bulk.Result, string) {
 	t.Helper()
 	var report bytes.Buffer
 	im.Client, im.Into, im.File, im.Report = c, into, writeFile(t, name, content), &report
@@ -82,9 +85,9 @@ func TestDeclaredTypes(t *testing.T) {
 // in different batches.
 func TestRepeatedIDs(t *testing.T) {
 	t.Parallel()
-	text := "id,item\n1,apple\n1,pear\n" + strings.Repeat(",none\n", BatchRows) + "2,plum\n1,fig\n"
+	text := "id,item\n1,apple\n1,pear\n" + strings.Repeat(",none\n", bulk.BatchRows) + "2,plum\n1,fig\n"
 	done, report := importText(t, start(t), "doc/d", "a.csv", text, Import{})
-	if done != (Result{Written: 2, Replaced: 2, Rejected: BatchRows}) ||
+	if done != (bulk.Result{Written: 2, Replaced: 2, Rejected: bulk.BatchRows}) ||
 		!mentions(report, "line 3 has the same id as line 2") || !mentions(report, "line 261 has the same id as line 3") {
 		t.Errorf("%+v\n%s", done, report)
 	}
@@ -95,13 +98,13 @@ func TestRepeatedIDs(t *testing.T) {
 func TestNewIDs(t *testing.T) {
 	t.Parallel()
 	c := start(t)
-	const rows = 2 * BatchRows
+	const rows = 2 * bulk.BatchRows
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	io.WriteString(w, "name\n"+strings.Repeat("x\n", rows))
 	w.Close()
 	file := writeFile(t, "a.csv.gz", packed.String())
-	im := &Import{Client: c, Into: "doc/d", File: file, Resume: true, Report: io.Discard, Options: Options{NewIDs: true}}
+	im := &Import{Client: c, Into: "doc/d", File: file, Resume: true, Report: io.Discard, Options: formats.Options{NewIDs: true}}
 	ctx, cancel := context.WithCancel(t.Context())
 	im.Bar = cancelOnProgress{cancel}
 	if done, err := im.Run(ctx); err == nil {
@@ -110,7 +113,7 @@ func TestNewIDs(t *testing.T) {
 	im.Bar = nil
 	for run := 1; run <= 2; run++ {
 		done, err := im.Run(t.Context())
-		if n := len(sorted(t, (&Documents{"d"}).Read(t.Context(), c))); err != nil || done.Written != rows || n != run*rows {
+		if n := len(sorted(t, (&bulk.Documents{Name: "d"}).Read(t.Context(), c))); err != nil || done.Written != rows || n != run*rows {
 			t.Fatalf("run %d: %+v, %v; %d documents", run, done, err, n)
 		}
 	}
@@ -132,24 +135,24 @@ func TestFormulasAreMarked(t *testing.T) {
 }
 
 // readDocuments parses a file as documents and returns them, one per line.
-func readDocuments(t *testing.T, name, content string, o Options) (got, report string, err error) {
+func readDocuments(t *testing.T, name, content string, o formats.Options) (got, report string, err error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var notes bytes.Buffer
-	src, err := Open(path, nil, o, Target{Kind: KindDocuments}, &notes)
+	src, err := formats.Open(path, nil, o, formats.Target{Kind: formats.KindDocuments}, &notes)
 	if err != nil {
 		return "", "", err
 	}
 	defer src.Close()
-	var in Reader
+	var in row.Reader
 	if err = src.Prepare(); err == nil {
 		in, err = src.Rows("new", func() {})
 	}
 	for err == nil {
-		var r Row
+		var r row.Row
 		if r, err = in.Next(); err != nil {
 			break
 		}
@@ -157,7 +160,7 @@ func readDocuments(t *testing.T, name, content string, o Options) (got, report s
 			fmt.Fprintf(&notes, "line %d: %v\n", r.Line, r.Err)
 			continue
 		}
-		got += string(AppendObject(nil, r.Members)) + "\n"
+		got += string(row.AppendObject(nil, r.Members)) + "\n"
 	}
 	if err == io.EOF {
 		err = nil

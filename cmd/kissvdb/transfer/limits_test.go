@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
 // TestTooManyColumns checks that a file that is too wide for SQL leaves no table behind.
@@ -11,7 +13,7 @@ func TestTooManyColumns(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
 	var names, members []string
-	for i := range MaxColumns + 1 {
+	for i := range row.MaxColumns + 1 {
 		names = append(names, fmt.Sprint("c", i))
 		members = append(members, fmt.Sprintf(`"c%d":1`, i))
 	}

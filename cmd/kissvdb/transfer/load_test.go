@@ -12,6 +12,11 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldump"
 )
 
 func mustRun(t *testing.T, c *client.Client, script string) {
@@ -24,7 +29,7 @@ func mustRun(t *testing.T, c *client.Client, script string) {
 // selectText returns the rows of a query, each in brackets.
 func selectText(t *testing.T, c *client.Client, query string) (text string) {
 	t.Helper()
-	for r, err := range (Cluster{Client: c}).Query(t.Context(), query) {
+	for r, err := range (sqldb.Cluster{Client: c}).Query(t.Context(), query) {
 		if err != nil {
 			return err.Error()
 		}
@@ -37,7 +42,7 @@ func selectText(t *testing.T, c *client.Client, query string) (text string) {
 func sqliteBytes(t *testing.T, script string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "a.db")
-	f, err := OpenFile(path, "rwc")
+	f, err := sqldb.OpenFile(path, "rwc")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,11 +59,11 @@ func sqliteBytes(t *testing.T, script string) string {
 func dropAll(t *testing.T, c *client.Client) {
 	t.Helper()
 	script := "PRAGMA foreign_keys=OFF; PRAGMA user_version=0;"
-	for r, err := range (Cluster{Client: c}).Query(t.Context(), "SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB '*_*' ORDER BY rowid") {
+	for r, err := range (sqldb.Cluster{Client: c}).Query(t.Context(), "SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB '*_*' ORDER BY rowid") {
 		if err != nil {
 			t.Fatal(err)
 		}
-		script += "DROP " + Unquote(r[0]) + " " + string(r[1]) + ";"
+		script += "DROP " + row.Unquote(r[0]) + " " + string(r[1]) + ";"
 	}
 	mustRun(t, c, script)
 }
@@ -187,7 +192,7 @@ func TestScripts(t *testing.T) {
 // if its foreign keys point to later tables or later rows, or form cycles.
 func TestLargeDumpInAnyOrder(t *testing.T) {
 	t.Parallel()
-	const rows = 2*BatchRows + 9
+	const rows = 2*bulk.BatchRows + 9
 	text := &bytes.Buffer{}
 	text.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
 	for _, table := range [][2]string{
@@ -195,7 +200,7 @@ func TestLargeDumpInAnyOrder(t *testing.T) {
 	} {
 		fmt.Fprintf(text, "CREATE TABLE %s (id INTEGER PRIMARY KEY AUTOINCREMENT, code NOT NULL %s, filler);\n", table[0], table[1])
 		for i := 1; i <= rows; i++ {
-			fmt.Fprintf(text, "INSERT INTO %s VALUES(%d,%d,'%s');\n", table[0], i, rows+1-i, strings.Repeat("x", MaxDump/rows/5))
+			fmt.Fprintf(text, "INSERT INTO %s VALUES(%d,%d,'%s');\n", table[0], i, rows+1-i, strings.Repeat("x", sqldump.MaxDump/rows/5))
 		}
 	}
 	text.WriteString("INSERT INTO parent VALUES(1,1,'again');\nCREATE UNIQUE INDEX codes ON parent(code);\nCOMMIT;\n")
@@ -224,7 +229,7 @@ func TestDumpOfTable(t *testing.T) {
 		CREATE TABLE u (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO u VALUES (5);
 		INSERT INTO t VALUES (1, CAST(X'436166E9' AS TEXT)), (9, ''); DELETE FROM t WHERE id = 9;
 		CREATE TRIGGER g AFTER INSERT ON T BEGIN DELETE FROM t; END;`)
-	copyThrough(t, from, "sql/T", to, "sql", SQL)
+	copyThrough(t, from, "sql/T", to, "sql", formats.SQL)
 	const query = "SELECT id, hex(s), (SELECT group_concat(name || seq) FROM sqlite_sequence), (SELECT group_concat(name) FROM sqlite_schema WHERE length(name) = 1) FROM t"
 	if got := selectText(t, to, query); got != `[1 "436166E9" "t9" "t,i,g"]` {
 		t.Error(got)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
@@ -31,13 +33,13 @@ func TestAbortAndResume(t *testing.T) {
 		}
 		return nil
 	})
-	if err := <-ended; !WasAborted(err) {
+	if err := <-ended; !sqldb.WasAborted(err) {
 		t.Fatalf("got %v, want an abort", err)
 	}
 	if _, err := c.Exec(ctx, "DROP TRIGGER endless"); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := im.Run(ctx); err != nil || done != (Result{Written: 1}) {
+	if done, err := im.Run(ctx); err != nil || done != (bulk.Result{Written: 1}) {
 		t.Errorf("%+v, %v", done, err)
 	}
 }

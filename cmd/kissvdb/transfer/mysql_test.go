@@ -1,11 +1,15 @@
 package transfer
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+)
 
 func TestMySQLDialect(t *testing.T) {
 	t.Parallel()
-	my := Import{Options: Options{Dialect: DialectMySQL}}
-	latin := Import{Options: Options{Dialect: DialectMySQL, Encoding: "latin1"}}
+	my := Import{Options: formats.Options{Dialect: formats.DialectMySQL}}
+	latin := Import{Options: formats.Options{Dialect: formats.DialectMySQL, Encoding: "latin1"}}
 	const two = "a TEXT DEFAULT 'x', b TEXT DEFAULT 'x'"
 	runTableCases(t, []tableCase{
 		{"NULL and empty text", two, "\\N\t\n\t\n\\\\N\ta\\N\n", `[null ""]["" ""]["\\N" "aN"]`, "", my},
@@ -26,14 +30,14 @@ func TestMySQLDialect(t *testing.T) {
 		{"an encoding and bytes", "a BLOB", "\xf1\n", "", "USING utf8mb4", latin},
 		{"UTF-16", "a TEXT", "\xff\xfex\x00\n\x00", `["x"]`, "", my},
 		{"no names", "", "1\n", "sqlite_error: no such table: t", "--columns: is required", my},
-		{"a new table", "", "007\t1e30\n", `["007" 1e+30]`, "Column b has no", Import{Options: Options{Dialect: DialectMySQL, Columns: "a,b"}}},
-		{"options", two, "1\\,2,NULL\n", `[null "1,2"]`, "", Import{Options: Options{Dialect: DialectMySQL, Columns: "b,a", Delimiter: ",", Null: "NULL"}}},
+		{"a new table", "", "007\t1e30\n", `["007" 1e+30]`, "Column b has no", Import{Options: formats.Options{Dialect: formats.DialectMySQL, Columns: "a,b"}}},
+		{"options", two, "1\\,2,NULL\n", `[null "1,2"]`, "", Import{Options: formats.Options{Dialect: formats.DialectMySQL, Columns: "b,a", Delimiter: ",", Null: "NULL"}}},
 		{"a header", two, "a\tB\n", `["a" "B"]`, "--skip-lines 1", my},
 		{"CRLF", two, "1\t2\r\n3\t4", `["1" "2\r"]["3" "4"]`, "CRLF", my},
 		{"enclosed cells", two, "1\t\"2\"\n", `["1" "\"2\""]`, "ENCLOSED BY", my},
 
-		{"empty text without the dialect", two, "a\tb\n1\t\n", `["1" "x"]`, "--dialect mysql", Import{Options: Options{Null: `\N`}}},
+		{"empty text without the dialect", two, "a\tb\n1\t\n", `["1" "x"]`, "--dialect mysql", Import{Options: formats.Options{Null: `\N`}}},
 		{"an escape without the dialect", two, "a\tb\n\\n\t\\N\n", `["\\n" "\\N"]`, "--dialect mysql", Import{}},
-		{"no need for the dialect", two, "a\tb\n1\t\\N\n", `["1" null]`, "", Import{Options: Options{Null: `\N`}}},
+		{"no need for the dialect", two, "a\tb\n1\t\\N\n", `["1" null]`, "", Import{Options: formats.Options{Null: `\N`}}},
 	})
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"io"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldump"
 )
 
 // TestKeepOrphans checks each way of importing SQL rows: the refusal of an orphan names the option, the option imports
@@ -45,7 +48,7 @@ func TestKeepOrphans(t *testing.T) {
 			expectText(t, report, "")
 			mustRun(t, c, migration)
 			expectText(t, selectText(t, c, "SELECT * FROM c"), "[9 1]")
-			if _, err := c.Script(t.Context(), "INSERT INTO c VALUES(8, 1)", nil); !ConcernsForeignKey(err) {
+			if _, err := c.Script(t.Context(), "INSERT INTO c VALUES(8, 1)", nil); !bulk.ConcernsForeignKey(err) {
 				t.Errorf("a new orphan: %v", err)
 			}
 		})
@@ -54,7 +57,7 @@ func TestKeepOrphans(t *testing.T) {
 
 // largeTable returns a statement whose table makes an import need several requests.
 func largeTable() string {
-	return fmt.Sprintf("CREATE TABLE large AS SELECT zeroblob(%d) AS b FROM json_each('[1,2,3,4,5,6,7,8,9,10]');", MaxDump/20)
+	return fmt.Sprintf("CREATE TABLE large AS SELECT zeroblob(%d) AS b FROM json_each('[1,2,3,4,5,6,7,8,9,10]');", sqldump.MaxDump/20)
 }
 
 // TestResumeKeepingOrphans checks that an import that an orphan has ended can be resumed with the option.
@@ -63,7 +66,7 @@ func TestResumeKeepingOrphans(t *testing.T) {
 	const ring = "CREATE TABLE r(id INTEGER PRIMARY KEY, next REFERENCES r); INSERT INTO r VALUES(1, 2), (2, 9);"
 	file := writeFile(t, "a.db", sqliteBytes(t, ring+largeTable()))
 	im := Import{Client: startSQL(t), Into: "sql", File: file, Report: io.Discard}
-	if _, err := im.Run(t.Context()); !ConcernsForeignKey(err) {
+	if _, err := im.Run(t.Context()); !bulk.ConcernsForeignKey(err) {
 		t.Fatal(err)
 	}
 	im.Resume, im.KeepOrphans = true, true

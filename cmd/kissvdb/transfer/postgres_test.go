@@ -3,6 +3,8 @@ package transfer
 import (
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
 )
 
 // A tableCase imports a CSV file into the table t.
@@ -32,7 +34,7 @@ func runTableCases(t *testing.T, cases []tableCase) {
 
 func TestPostgresDialect(t *testing.T) {
 	t.Parallel()
-	pg := Import{Options: Options{Dialect: DialectPostgres}}
+	pg := Import{Options: formats.Options{Dialect: formats.DialectPostgres}}
 	runTableCases(t, []tableCase{
 		{"NULL and empty text", "id INTEGER PRIMARY KEY, bio TEXT NOT NULL, plan TEXT DEFAULT 'pro', active BOOLEAN",
 			"id,bio,plan,active\n1,\"\",free,t\n2,hi,,t\n3,hi,\"\",f\n", `[1 "" "free" 1][2 "hi" null 1][3 "hi" "" 0]`, "", pg},
@@ -52,22 +54,22 @@ func TestPostgresDialect(t *testing.T) {
 		{"an empty file", "a", "", "", "the file is empty", pg},
 		{"Latin-1", "a TEXT", "a\nni\xf1o\n", "", "--encoding", pg},
 		{"options of COPY", "a TEXT, b TEXT, c TEXT", "N||\"N\"\n", `[null "" "N"]`, "",
-			Import{Options: Options{Dialect: DialectPostgres, Delimiter: "|", Null: "N", Columns: "a,b,c"}}},
-		{"carriage returns", "a TEXT", "\"x\ry\rz\"\n", `["x\ry\rz"]`, "", Import{Options: Options{Dialect: DialectPostgres, Columns: "a"}}},
+			Import{Options: formats.Options{Dialect: formats.DialectPostgres, Delimiter: "|", Null: "N", Columns: "a,b,c"}}},
+		{"carriage returns", "a TEXT", "\"x\ry\rz\"\n", `["x\ry\rz"]`, "", Import{Options: formats.Options{Dialect: formats.DialectPostgres, Columns: "a"}}},
 		{"a row like Excel's delimiter line", "a TEXT, b TEXT", "sep=,\n", `["sep=" null]`, "",
-			Import{Options: Options{Dialect: DialectPostgres, Columns: "a,b"}}},
+			Import{Options: formats.Options{Dialect: formats.DialectPostgres, Columns: "a,b"}}},
 		{"types", "a, b", "a,b\n1,02\n3,\"\"\n", `["1" 2]`, `line 3: column b: "" is not`,
-			Import{Options: Options{Dialect: DialectPostgres, Types: "a=text,b=number"}}},
-		{"another dialect", "a", "a\n1\n", "", "--dialect: must be postgres or mysql", Import{Options: Options{Dialect: "oracle"}}},
+			Import{Options: formats.Options{Dialect: formats.DialectPostgres, Types: "a=text,b=number"}}},
+		{"another dialect", "a", "a\n1\n", "", "--dialect: must be postgres or mysql", Import{Options: formats.Options{Dialect: "oracle"}}},
 		{"booleans as numbers", "a INTEGER, b NUMERIC, c REAL", "a,b,c\nt,f,t\n", "[1 0 1.0]", "", pg},
 		{"booleans without a type", "", "a\nt\n\nf\n", `["t"][null]["f"]`, "--types a=boolean", pg},
 		{"letters without a type", "a", "a\nm\nf\n", `["m"]["f"]`, "", pg},
 		{"bytes without a type", "", "a\n\\x00\n", `["\\x00"]`, "declared as BLOB", pg},
 		{"prices", "", "price\n9.50\n10\n", `["9.50"]["10"]`, "warning: line 2, column price: the numbers are read as text", pg},
-		{"prices as numbers", "", "price\n9.50\n10\n", "[9.5][10]", "created", Import{Options: Options{Dialect: DialectPostgres, Types: "price=number"}}},
+		{"prices as numbers", "", "price\n9.50\n10\n", "[9.5][10]", "created", Import{Options: formats.Options{Dialect: formats.DialectPostgres, Types: "price=number"}}},
 		{"long numbers", "a", "a\n12345678901234567890\n", `["12345678901234567890"]`, "would lose digits", pg},
 		{"NaN without a type", "a", "a\n1\nNaN\n", `["1"]["NaN"]`, "NaN is not finite", pg},
-		{"the text format", "a TEXT, b TEXT", "a\tb\nx\t\\N\n", `["x" "\\N"]`, "--dialect mysql", Import{Options: Options{Dialect: DialectPostgres, Format: "tsv"}}},
+		{"the text format", "a TEXT, b TEXT", "a\tb\nx\t\\N\n", `["x" "\\N"]`, "--dialect mysql", Import{Options: formats.Options{Dialect: formats.DialectPostgres, Format: "tsv"}}},
 		{"the text format as a header", "a, b", "x\t\\N\n", "", "--dialect mysql", pg},
 		{`\N in CSV`, "a TEXT, b TEXT", "a,b\nx,\\N\n", `["x" "\\N"]`, "", pg},
 	})
@@ -92,9 +94,9 @@ func TestKeyWarning(t *testing.T) {
 
 func TestBooleanKind(t *testing.T) {
 	t.Parallel()
-	for _, dialect := range []string{"", DialectPostgres, DialectMySQL} {
+	for _, dialect := range []string{"", formats.DialectPostgres, formats.DialectMySQL} {
 		const text = "t\nf\ntrue\nFALSE\n1\n0\nyes\n"
-		im := Import{Options: Options{Dialect: dialect, Columns: "a", Types: "a=boolean"}}
+		im := Import{Options: formats.Options{Dialect: dialect, Columns: "a", Types: "a=boolean"}}
 		runTableCases(t, []tableCase{{dialect, "", text, "[1][0][1][0][1][0]", `line 7: column a: "yes" is not a boolean`, im}})
 		im.NewIDs = true
 		got, _, err := readDocuments(t, "a.csv", text, im.Options)
@@ -111,14 +113,14 @@ func TestMetadataInDialects(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct{ dialect, columns, text, meta, message string }{
-		{DialectPostgres, "metadata", `a,"[1,0]","{""lang"":""es""}"`, `{"lang":"es"}`, ""},
-		{DialectPostgres, "metadata,team", `a,"[1,0]","{""lang"":""es""}",red`, `{"lang":"es","team":"red"}`, ""},
-		{DialectPostgres, "meta,team", `a,"[1,0]",null,red`, `{"team":"red"}`, ""},
-		{DialectPostgres, "meta", `a,"[1,0]",es`, `"es"`, "is not a JSON object"},
-		{DialectPostgres, "extra", `a,"[1,0]",{}`, `{"extra":"{}"}`, "--types extra=json"},
-		{DialectMySQL, "payload", "a\t[1,0]\t{\"n\":1}", `{"n":1}`, ""},
+		{formats.DialectPostgres, "metadata", `a,"[1,0]","{""lang"":""es""}"`, `{"lang":"es"}`, ""},
+		{formats.DialectPostgres, "metadata,team", `a,"[1,0]","{""lang"":""es""}",red`, `{"lang":"es","team":"red"}`, ""},
+		{formats.DialectPostgres, "meta,team", `a,"[1,0]",null,red`, `{"team":"red"}`, ""},
+		{formats.DialectPostgres, "meta", `a,"[1,0]",es`, `"es"`, "is not a JSON object"},
+		{formats.DialectPostgres, "extra", `a,"[1,0]",{}`, `{"extra":"{}"}`, "--types extra=json"},
+		{formats.DialectMySQL, "payload", "a\t[1,0]\t{\"n\":1}", `{"n":1}`, ""},
 	} {
-		_, report := importText(t, c, "vector/v", "v.csv", tt.text, Import{Options: Options{Dialect: tt.dialect, Columns: "id,embedding," + tt.columns}})
+		_, report := importText(t, c, "vector/v", "v.csv", tt.text, Import{Options: formats.Options{Dialect: tt.dialect, Columns: "id,embedding," + tt.columns}})
 		got, _ := exportText(t, Export{Client: c, From: "vector/v"})
 		if got != `{"id":"a","vector":[1,0],"meta":`+tt.meta+"}\n" || !mentions(report, tt.message) {
 			t.Errorf("%s: got %s%s", tt.text, got, report)

@@ -14,6 +14,9 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/partial"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
@@ -21,7 +24,7 @@ import (
 // withBackup takes a backup of c, and calls test with a function that restores parts of the backup into c,
 // unless it is given another client. It returns a summary as text: the row counts of each part, with a "!" for
 // each differing row, followed by the report and any error.
-func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx context.Context, r Restore, only string) string)) {
+func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx context.Context, r partial.Restore, only string) string)) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "backup"))
 	if err != nil {
@@ -31,21 +34,21 @@ func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx conte
 		t.Fatal(err)
 	}
 	err = offline.Read(t.Context(), offline.Config{Dir: t.TempDir()}, archive.Target{Name: f.Name()}, offline.RestorePoint{}, func(from *offline.Data) error {
-		test(func(ctx context.Context, r Restore, only string) string {
+		test(func(ctx context.Context, r partial.Restore, only string) string {
 			var counts, report strings.Builder
 			for text := range strings.FieldsSeq(only) {
-				p, err := ParsePattern(text)
+				p, err := partial.ParsePattern(text)
 				if err != nil {
 					t.Fatal(err)
 				}
 				r.Only = append(r.Only, p)
 			}
 			r.Client, r.Report = cmp.Or(r.Client, c), &report
-			r.Done = func(name string, done Result) {
+			r.Done = func(name string, done bulk.Result) {
 				fmt.Fprintf(&counts, "%s %d+%d%s ", name, done.Written, done.Skipped, strings.Repeat("!", done.Differing))
 			}
 			if r.Change == nil {
-				r.Change = func(SchemaChange) {}
+				r.Change = func(partial.SchemaChange) {}
 			}
 			if err := r.Run(ctx, from); err != nil {
 				report.WriteString(err.Error())
@@ -77,23 +80,23 @@ func TestRestoreDatabase(t *testing.T) {
 		INSERT INTO hen VALUES (1, NULL); INSERT INTO egg (rowid, id, hen) VALUES (8, 'e', 1); UPDATE hen SET egg = 'e';
 		CREATE TABLE odd (rowid TEXT); INSERT INTO odd (oid, rowid) VALUES (4, CAST(X'e9' AS TEXT))`)
 	state := func() string {
-		return contents(t, Cluster{Client: c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
+		return contents(t, sqldb.Cluster{Client: c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
 	}
 	want := state()
-	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
+	withBackup(t, c, func(restore func(context.Context, partial.Restore, string) string) {
 		dropAll(t, c)
 		mustRun(t, c, "PRAGMA user_version = 12")
-		expectText(t, restore(t.Context(), Restore{}, "sql/loans"), "sql/loans references sql/books, which the cluster does not have...")
-		expectText(t, restore(t.Context(), Restore{}, "sql/BOOKS sql/lons"), "not_found: the backup has no sql/lons at offset 1...")
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/loans"), "sql/loans references sql/books, which the cluster does not have...")
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/BOOKS sql/lons"), "not_found: the backup has no sql/lons at offset 1...")
 		const all = "sql/books 5+0 sql/loans 2+0 sql/pairs 2+0 sql/empty 0+0 sql/log 6+0 sql/words 1+0 sql/boxes 1+0 sql/egg 1+0 sql/hen 1+0 sql/odd 1+0 sql/titles 0+0 sql/cheap 0+0"
-		expectText(t, restore(t.Context(), Restore{DryRun: true}, "sql"), all)
+		expectText(t, restore(t.Context(), partial.Restore{DryRun: true}, "sql"), all)
 		expectText(t, selectText(t, c, "SELECT name FROM sqlite_schema WHERE name NOT GLOB '*_*'"), "")
-		expectText(t, restore(t.Context(), Restore{}, "sql"), all)
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql"), all)
 		expectText(t, state(), want)
-		for _, r := range []Restore{{DryRun: true}, {}} {
+		for _, r := range []partial.Restore{{DryRun: true}, {}} {
 			expectText(t, restore(t.Context(), r, "sql/*"), "sql/books 0+5 sql/loans 0+2 sql/pairs 0+2 sql/empty 0+0 sql/log 0+6 sql/words 0+1 sql/boxes 0+1 sql/egg 0+1 sql/hen 0+1 sql/odd 0+1...")
 		}
-		expectText(t, restore(t.Context(), Restore{Overwrite: true}, "sql/*"), all)
+		expectText(t, restore(t.Context(), partial.Restore{Overwrite: true}, "sql/*"), all)
 		expectText(t, state(), want)
 	})
 }
@@ -109,16 +112,16 @@ func TestRestoreRows(t *testing.T) {
 		CREATE TRIGGER logged AFTER INSERT ON users BEGIN INSERT INTO log VALUES (new.name); END; CREATE INDEX by_v ON many (v);
 		INSERT INTO users VALUES ('ana', 'a'), ('leo', 'l'), ('eva', 'e'); INSERT INTO posts VALUES ('ana'), ('leo');
 		INSERT INTO many WITH s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s WHERE x < 600) SELECT x, 'old' FROM s`)
-	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
+	withBackup(t, c, func(restore func(context.Context, partial.Restore, string) string) {
 		mustRun(t, c, "DELETE FROM users; DELETE FROM log; INSERT INTO users VALUES ('new', 'e'), ('leo', 'changed'); DROP TABLE many")
-		counts, rejected, _ := strings.Cut(restore(t.Context(), Restore{}, "sql/posts"), "\n")
+		counts, rejected, _ := strings.Cut(restore(t.Context(), partial.Restore{}, "sql/posts"), "\n")
 		expectText(t, counts, "sql/posts 1+0 warning: sql/posts gets 1 row whose parent...")
 		expectText(t, rejected, `sql/posts "1": FOREIGN KEY...`)
-		expectText(t, restore(t.Context(), Restore{}, "sql/users"),
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/users"),
 			"sql/users 1+2!! warning: sql/users keeps 1 row whose values differ from the backup's (key 'leo')")
 		expectText(t, selectText(t, c, "SELECT name, mail FROM users ORDER BY name"), `["ana" "a"]["leo" "changed"]["new" "e"]`)
 		expectText(t, selectText(t, c, "SELECT mail FROM mails WHERE mails MATCH 'a'"), `["a"]`)
-		expectText(t, restore(t.Context(), Restore{Overwrite: true}, "sql/users"), `sql/users 2+0! sql/users "'eva'": ...`)
+		expectText(t, restore(t.Context(), partial.Restore{Overwrite: true}, "sql/users"), `sql/users 2+0! sql/users "'eva'": ...`)
 		mustRun(t, c, "INSERT INTO users VALUES ('last', 'z')")
 		expectText(t, selectText(t, c, "SELECT group_concat(name || ':' || mail ORDER BY name), (SELECT group_concat(what) FROM log), (SELECT count(*) FROM posts) FROM users"),
 			`["ana:a,last:z,leo:l,new:e" "new,leo,last" 1]`)
@@ -131,18 +134,18 @@ func TestRestoreRows(t *testing.T) {
 				cancel()
 			}
 		}
-		if got := restore(ctx, Restore{Bar: cancelOnProgress{interrupt}}, "sql/many"); !strings.Contains(got, "canceled") {
+		if got := restore(ctx, partial.Restore{Bar: cancelOnProgress{interrupt}}, "sql/many"); !strings.Contains(got, "canceled") {
 			t.Fatalf("not interrupted: %s", got)
 		}
 		mustRun(t, c, "INSERT INTO many (v) VALUES ('new')")
-		expectText(t, restore(t.Context(), Restore{}, "sql/many"), "sql/many 344+256")
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/many"), "sql/many 344+256")
 		expectText(t, selectText(t, c, "SELECT v, count(*) FROM many INDEXED BY by_v GROUP BY v"), `["new" 1]["old" 600]`)
 
 		mustRun(t, c, "ALTER TABLE many RENAME TO more; CREATE TABLE many (id INTEGER PRIMARY KEY); DROP TABLE log; CREATE TABLE log (what PRIMARY KEY)")
-		expectText(t, restore(t.Context(), Restore{}, "sql/many"), "already_exists: sql/many lacks the column v...")
-		expectText(t, restore(t.Context(), Restore{}, "sql/log"), "already_exists: sql/log has another primary key...")
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/many"), "already_exists: sql/many lacks the column v...")
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/log"), "already_exists: sql/log has another primary key...")
 		mustRun(t, c, "DROP TABLE many")
-		expectText(t, restore(t.Context(), Restore{}, "sql/many"), "sql/many 600+0 warning: sql/many does not get its index by_v...")
+		expectText(t, restore(t.Context(), partial.Restore{}, "sql/many"), "sql/many 600+0 warning: sql/many does not get its index by_v...")
 	})
 }
 
@@ -158,7 +161,7 @@ func TestRestoreItems(t *testing.T) {
 		importText(t, c, into, "a.jsonl", strings.NewReplacer("} {", "}\n{", "LATER", fmt.Sprint(later)).Replace(lines), Import{Metric: "dot"})
 	}
 	many := "id\n"
-	for i := range BatchRows + 10 {
+	for i := range bulk.BatchRows + 10 {
 		many += fmt.Sprintln(999 - i)
 	}
 	importText(t, c, "doc/many", "a.csv", many, Import{})
@@ -178,7 +181,7 @@ func TestRestoreItems(t *testing.T) {
 		return fmt.Sprint(regexp.MustCompile(`_ms":\d+`).ReplaceAllString(text.String(), ""), none.Dim, none.Metric, err)
 	}
 	want := state()
-	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
+	withBackup(t, c, func(restore func(context.Context, partial.Restore, string) string) {
 		var tx client.Tx
 		tx.Delete("job:1")
 		tx.Put("job:2", "new")
@@ -188,7 +191,7 @@ func TestRestoreItems(t *testing.T) {
 			t.Fatal(err)
 		}
 		const only = "state/job:* doc/d doc/d* vector/*"
-		for _, r := range []Restore{{DryRun: true}, {}} {
+		for _, r := range []partial.Restore{{DryRun: true}, {}} {
 			expectText(t, restore(ctx, r, only), "doc/d 1+1! vector/none 0+0 vector/v 2+0 state/job:* 1+1!")
 		}
 		tx = client.Tx{}
@@ -196,11 +199,11 @@ func TestRestoreItems(t *testing.T) {
 		if err := c.Commit(ctx, &tx); err != nil {
 			t.Fatal(err)
 		}
-		expectText(t, restore(ctx, Restore{}, "vector/v state/job state"), "vector/v 0+2! state/job 0+1 state/* 0+3!")
+		expectText(t, restore(ctx, partial.Restore{}, "vector/v state/job state"), "vector/v 0+2! state/job 0+1 state/* 0+3!")
 		if kept := strings.Count(state(), `"new"`); kept != 3 {
 			t.Fatalf("%d of 3 later writes are kept:\n%s", kept, state())
 		}
-		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0! vector/none 0+0 vector/v 2+0! state/job:* 2+0!")
+		expectText(t, restore(ctx, partial.Restore{Overwrite: true}, only), "doc/d 2+0! vector/none 0+0 vector/v 2+0! state/job:* 2+0!")
 		expectText(t, state(), want)
 
 		// The restore must also find a missing document whose id sorts after a full batch of existing
@@ -208,16 +211,16 @@ func TestRestoreItems(t *testing.T) {
 		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil {
 			t.Fatal(err)
 		}
-		expectText(t, restore(ctx, Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", BatchRows+9))
-		expectText(t, restore(ctx, Restore{}, "state/jo"), "not_found...")
+		expectText(t, restore(ctx, partial.Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", bulk.BatchRows+9))
+		expectText(t, restore(ctx, partial.Restore{}, "state/jo"), "not_found...")
 		for _, part := range []string{"doc/d", "vector/v"} {
-			expectText(t, restore(ctx, Restore{As: "old"}, part), path.Dir(part)+"/old 2+0")
-			expectText(t, restore(ctx, Restore{As: "old"}, part), path.Dir(part)+"/old 0+2")
+			expectText(t, restore(ctx, partial.Restore{As: "old"}, part), path.Dir(part)+"/old 2+0")
+			expectText(t, restore(ctx, partial.Restore{As: "old"}, part), path.Dir(part)+"/old 0+2")
 		}
 		if err := errors.Join(c.Vectors("v").Drop(ctx), c.Vectors("v").Create(ctx, 5, client.Dot)); err != nil {
 			t.Fatal(err)
 		}
-		expectText(t, restore(ctx, Restore{}, only), "already_exists: vector/v has 5 dimensions...")
+		expectText(t, restore(ctx, partial.Restore{}, only), "already_exists: vector/v has 5 dimensions...")
 	})
 }
 
@@ -244,7 +247,7 @@ func TestSkipExisting(t *testing.T) {
 			t.Errorf("%s: %+v, %s\n%s", test.into, done, report, got)
 		}
 	}
-	if done, _ := importText(t, c, "sql/t", "a.jsonl", `{"id":3}`, Import{SkipExisting: true}); done != (Result{Rejected: 1}) {
+	if done, _ := importText(t, c, "sql/t", "a.jsonl", `{"id":3}`, Import{SkipExisting: true}); done != (bulk.Result{Rejected: 1}) {
 		t.Errorf("a row that violates NOT NULL: %+v", done)
 	}
 }
@@ -260,11 +263,11 @@ func TestCopiesSkipReservedNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
-		expectText(t, restore(t.Context(), Restore{}, "state vector"), "vector/_kissvdb.x 0+0 vector/mine 0+0 state/* 0+2")
+	withBackup(t, c, func(restore func(context.Context, partial.Restore, string) string) {
+		expectText(t, restore(t.Context(), partial.Restore{}, "state vector"), "vector/_kissvdb.x 0+0 vector/mine 0+0 state/* 0+2")
 	})
 	var exported string
-	for r, err := range (Keys{}).Read(t.Context(), c) {
+	for r, err := range (bulk.Keys{}).Read(t.Context(), c) {
 		if err != nil {
 			t.Fatal(err)
 		}

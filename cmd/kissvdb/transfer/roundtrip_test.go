@@ -19,6 +19,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
 var seed = flag.Uint64("seed", 1, "of the round trips")
@@ -39,21 +42,21 @@ func randomColumn(r *rand.Rand) (values []string) {
 		case kind == 2:
 			values = append(values, fmt.Sprintf("%d.%03d", r.IntN(2000), r.IntN(1000)))
 		case kind == 3 && r.IntN(3) > 0:
-			values = append(values, string(Quote(fmt.Sprint(r.IntN(1000)-200))))
+			values = append(values, string(row.Quote(fmt.Sprint(r.IntN(1000)-200))))
 		default:
-			values = append(values, string(Quote(pick(r, texts))))
+			values = append(values, string(row.Quote(pick(r, texts))))
 		}
 	}
 	return values
 }
 
 // randomObjects returns random JSON objects, keyed by id, whose field names are drawn from names.
-func randomObjects(r *rand.Rand, names []string) map[string][]Member {
+func randomObjects(r *rand.Rand, names []string) map[string][]row.Member {
 	columns := map[string][]string{}
 	for range r.IntN(5) {
 		columns[pick(r, names)] = randomColumn(r)
 	}
-	objects := map[string][]Member{}
+	objects := map[string][]row.Member{}
 	for i := range 1 + r.IntN(5) {
 		id := pick(r, texts)
 		if id == "" || r.IntN(3) == 0 {
@@ -62,7 +65,7 @@ func randomObjects(r *rand.Rand, names []string) map[string][]Member {
 		objects[id] = nil
 		for _, name := range slices.Sorted(maps.Keys(columns)) {
 			if r.IntN(5) > 0 {
-				objects[id] = append(objects[id], NewMember(name, []byte(pick(r, columns[name]))))
+				objects[id] = append(objects[id], row.NewMember(name, []byte(pick(r, columns[name]))))
 			}
 		}
 	}
@@ -70,14 +73,14 @@ func randomObjects(r *rand.Rand, names []string) map[string][]Member {
 }
 
 // sorted returns rows in a canonical form for comparison.
-func sorted(t *testing.T, rows iter.Seq2[Row, error]) (all []string) {
+func sorted(t *testing.T, rows iter.Seq2[row.Row, error]) (all []string) {
 	t.Helper()
 	for r, err := range rows {
 		if err != nil {
 			t.Fatal(err)
 		}
-		members := slices.SortedFunc(slices.Values(r.Members), func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
-		all = append(all, fmt.Sprint(string(AppendObject(nil, members)), r.Vector))
+		members := slices.SortedFunc(slices.Values(r.Members), func(a, b row.Member) int { return strings.Compare(a.Name, b.Name) })
+		all = append(all, fmt.Sprint(string(row.AppendObject(nil, members)), r.Vector))
 	}
 	slices.Sort(all)
 	return all
@@ -89,37 +92,37 @@ func TestTablesRoundTrip(t *testing.T) {
 	t.Parallel()
 	r := newRand()
 	for range 1500 {
-		var data []Row
+		var data []row.Row
 		for id, members := range randomObjects(r, []string{"a", "b", "price", "=name", "'-name", "a,b", "7", "a\nb"}) {
-			data = append(data, Row{Members: append([]Member{NewMember("id", Quote(id))}, members...)})
+			data = append(data, row.Row{Members: append([]row.Member{row.NewMember("id", row.Quote(id))}, members...)})
 		}
-		all := func(yield func(Row, error) bool) {
-			_ = slices.IndexFunc(data, func(r Row) bool { return !yield(r, nil) })
+		all := func(yield func(row.Row, error) bool) {
+			_ = slices.IndexFunc(data, func(r row.Row) bool { return !yield(r, nil) })
 		}
-		format, plain := pick(r, []Format{CSV, TSV}), r.IntN(4) == 0
+		format, plain := pick(r, []formats.Format{formats.CSV, formats.TSV}), r.IntN(4) == 0
 		var file bytes.Buffer
-		w, err := NewEncoder("-", Options{Format: string(format), Plain: plain}, Target{Kind: KindDocuments})
+		w, err := formats.NewEncoder("-", formats.Options{Format: string(format), Plain: plain}, formats.Target{Kind: formats.KindDocuments})
 		if err == nil {
 			err = w.Encode(&file, all)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, report, err := readDocuments(t, "a."+string(format), file.String(), Options{Plain: plain})
-		back := func(yield func(Row, error) bool) {
+		got, report, err := readDocuments(t, "a."+string(format), file.String(), formats.Options{Plain: plain})
+		back := func(yield func(row.Row, error) bool) {
 			for line := range strings.Lines(got) {
-				members, err := ParseObject([]byte(line))
+				members, err := row.ParseObject([]byte(line))
 				if id := members[0].Value; id.Kind() == '0' {
-					members[0].Value = Quote(string(id))
+					members[0].Value = row.Quote(string(id))
 				}
-				yield(Row{Members: members}, err)
+				yield(row.Row{Members: members}, err)
 			}
 		}
 		if want := sorted(t, all); err != nil || !slices.Equal(sorted(t, back), want) {
 			t.Fatalf("%v\n%s\n%s\ngot\n%swant\n%s", err, report, &file, got, strings.Join(want, "\n"))
 		}
 		sheet := csv.NewReader(&file)
-		if format == TSV {
+		if format == formats.TSV {
 			sheet.Comma = '\t'
 		}
 		records, err := sheet.ReadAll()
@@ -135,7 +138,7 @@ func TestTablesRoundTrip(t *testing.T) {
 }
 
 // copyThrough copies data from one cluster to another by exporting it to a file and importing that file.
-func copyThrough(t *testing.T, from *client.Client, what string, to *client.Client, into string, format Format) (file string) {
+func copyThrough(t *testing.T, from *client.Client, what string, to *client.Client, into string, format formats.Format) (file string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "a."+string(format))
 	n, err := (&Export{Client: from, From: what, File: path, Report: io.Discard}).Run(t.Context())
@@ -145,7 +148,7 @@ func copyThrough(t *testing.T, from *client.Client, what string, to *client.Clie
 	text, _ := os.ReadFile(path)
 	var report bytes.Buffer
 	done, err := (&Import{Client: to, Into: into, File: path, Report: &report}).Run(t.Context())
-	if err != nil || !format.IsDump() && done != (Result{Written: n}) {
+	if err != nil || !format.IsDump() && done != (bulk.Result{Written: n}) {
 		t.Fatalf("%+v of %d, %v\n%s\n%s", done, n, err, &report, text)
 	}
 	return string(text)
@@ -156,12 +159,12 @@ func copyThrough(t *testing.T, from *client.Client, what string, to *client.Clie
 func TestModelsRoundTrip(t *testing.T) {
 	t.Parallel()
 	from, to, r := start(t), start(t), newRand()
-	check := func(what string, formats []Format, erase func() error) {
+	check := func(what string, formats []formats.Format, erase func() error) {
 		m, _, _ := chooseModel(what, "", "", io.Discard)
-		want := sorted(t, m.(Lister).Read(t.Context(), from))
+		want := sorted(t, m.(bulk.Lister).Read(t.Context(), from))
 		for _, format := range formats {
 			file := copyThrough(t, from, what, to, what, format)
-			if got := sorted(t, m.(Lister).Read(t.Context(), to)); !slices.Equal(got, want) {
+			if got := sorted(t, m.(bulk.Lister).Read(t.Context(), to)); !slices.Equal(got, want) {
 				t.Fatalf("%s as %s:\n%s\nwant\n%s\n%s", what, format, strings.Join(got, "\n"), strings.Join(want, "\n"), file)
 			}
 			if err := erase(); err != nil {
@@ -189,7 +192,7 @@ func TestModelsRoundTrip(t *testing.T) {
 		var tx client.Tx
 		values := randomColumn(r)
 		for id, members := range randomObjects(r, []string{"id", "ID", "name", "_id", "_doc", "__v", "_ID", "_Doc", "_Expires_at_ms", "Größe", " x", "", "value", "key", "meta", "=a"}) {
-			doc := json.RawMessage(AppendObject(nil, members))
+			doc := json.RawMessage(row.AppendObject(nil, members))
 			if r.IntN(10) == 0 {
 				doc = json.RawMessage(pick(r, values))
 			}
@@ -202,7 +205,7 @@ func TestModelsRoundTrip(t *testing.T) {
 		}
 		check("state", textFormats, func() error { return eraseKeys(to) })
 		check("doc/"+name, textFormats, func() error { return eraseKeys(to) })
-		check("vector/"+name, append(textFormats, NPY), func() error { return to.Vectors(name).Drop(t.Context()) })
+		check("vector/"+name, append(textFormats, formats.NPY), func() error { return to.Vectors(name).Drop(t.Context()) })
 		if err := eraseKeys(from); err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +220,7 @@ func TestTextInNumericColumns(t *testing.T) {
 	const create, query = "CREATE TABLE t (a INTEGER, b REAL);", "SELECT * FROM t"
 	mustRun(t, from, create+"INSERT INTO t VALUES ('192.168.100.200', '007,5'), (NULL, '1,5')")
 	mustRun(t, to, create)
-	file := copyThrough(t, from, "sql/t", to, "sql/t", CSV)
+	file := copyThrough(t, from, "sql/t", to, "sql/t", formats.CSV)
 	if got, want := selectText(t, to, query), selectText(t, from, query); got != want {
 		t.Errorf("%s, want %s\n%s", got, want, file)
 	}
@@ -237,7 +240,7 @@ func TestSQLRoundTrip(t *testing.T) {
 			selected = append(selected, fmt.Sprintf("typeof(c%d), hex(c%[1]d), quote(c%[1]d)", i))
 			values = append(values, nil)
 			for range 1 + r.IntN(2) {
-				values[i] = append(values[i], pick(r, []string{pick(r, others), Literal(Quote(pick(r, texts)))}))
+				values[i] = append(values[i], pick(r, []string{pick(r, others), row.Literal(row.Quote(pick(r, texts)))}))
 			}
 		}
 		create := "CREATE TABLE t (" + strings.Join(columns, ", ") + ");"
@@ -252,7 +255,7 @@ func TestSQLRoundTrip(t *testing.T) {
 		mustRun(t, from, script)
 		query := "SELECT " + strings.Join(selected, ", ") + " FROM t"
 		want := selectText(t, from, query)
-		check := func(format Format, before, into string) {
+		check := func(format formats.Format, before, into string) {
 			mustRun(t, to, "DROP TABLE IF EXISTS t;"+before)
 			file := copyThrough(t, from, "sql/t", to, into, format)
 			if got := selectText(t, to, query); got != want {
@@ -263,7 +266,7 @@ func TestSQLRoundTrip(t *testing.T) {
 			check(format, create, "sql/t")
 			check(format, "", "sql/t")
 		}
-		check(SQL, "", "sql")
-		check(SQLite, "", "sql")
+		check(formats.SQL, "", "sql")
+		check(formats.SQLite, "", "sql")
 	}
 }

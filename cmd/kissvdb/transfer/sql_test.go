@@ -13,6 +13,10 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldump"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -49,7 +53,7 @@ PRAGMA user_version = 12;
 `
 
 // contents returns the schema and the rows of a database as text.
-func contents(t *testing.T, db DB) string {
+func contents(t *testing.T, db sqldb.DB) string {
 	t.Helper()
 	all := &strings.Builder{}
 	for _, query := range []string{
@@ -77,15 +81,15 @@ func TestDatabase(t *testing.T) {
 	if _, err := from.Script(t.Context(), "PRAGMA foreign_keys=OFF;"+library, nil); err != nil {
 		t.Fatal(err)
 	}
-	want := contents(t, Cluster{Client: from})
-	for _, format := range []Format{SQL, SQLite} {
+	want := contents(t, sqldb.Cluster{Client: from})
+	for _, format := range []formats.Format{formats.SQL, formats.SQLite} {
 		t.Run(string(format), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "library."+string(format))
 			if _, err := (&Export{Client: from, From: "sql", File: file}).Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if format == SQLite {
-				f, err := OpenFile(file, "ro")
+			if format == formats.SQLite {
+				f, err := sqldb.OpenFile(file, "ro")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -99,7 +103,7 @@ func TestDatabase(t *testing.T) {
 				text, _ := os.ReadFile(file)
 				t.Fatalf("%v\n%s", err, text)
 			}
-			if got := contents(t, Cluster{Client: to}); got != want {
+			if got := contents(t, sqldb.Cluster{Client: to}); got != want {
 				t.Errorf("the cluster has\n%s\nwant\n%s", got, want)
 			}
 			if _, err := (&Import{Client: to, Into: "sql", File: file, Report: t.Output()}).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "already exists") {
@@ -117,7 +121,7 @@ func TestLargeDatabase(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := OpenFile(file, "rw")
+	f, err := sqldb.OpenFile(file, "rw")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +139,7 @@ func TestLargeDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(WriteScript(out, OfFile(t.Context(), f, false)), out.Close()); err != nil {
+	if err := errors.Join(sqldump.WriteScript(out, sqldump.OfFile(t.Context(), f, false)), out.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{file, text} {
@@ -145,10 +149,10 @@ func TestLargeDatabase(t *testing.T) {
 			if err != nil || done.Rejected > 0 {
 				t.Fatal(done, err)
 			}
-			if got := contents(t, Cluster{Client: c}); got != want {
+			if got := contents(t, sqldb.Cluster{Client: c}); got != want {
 				t.Errorf("the cluster has\n%s\nwant\n%s", got, want)
 			}
-			for r, err := range (Cluster{Client: c}).Query(t.Context(), count) {
+			for r, err := range (sqldb.Cluster{Client: c}).Query(t.Context(), count) {
 				if err != nil || string(r[0]) != "40" || string(r[2]) != "4000000" {
 					t.Errorf("%s, %v", r, err)
 				}
@@ -176,7 +180,7 @@ func TestNewTable(t *testing.T) {
 		if done, err := (&Import{Client: c, Into: "sql/" + table, File: file, Report: t.Output()}).Run(t.Context()); err != nil || done.Written != 601 {
 			t.Fatal(done, err)
 		}
-		for r, err := range (Cluster{Client: c}).Query(t.Context(), `SELECT count(*), sum(late), max(name), max(typeof(id)) FROM "`+table+`"`) {
+		for r, err := range (sqldb.Cluster{Client: c}).Query(t.Context(), `SELECT count(*), sum(late), max(name), max(typeof(id)) FROM "`+table+`"`) {
 			if got := fmt.Sprintf("%s", r); err != nil || got != `["601" "1.5" "\"y\"" "\"integer\""]` && got != `[601 1.5 "y" "integer"]` {
 				t.Errorf("%s: %s, %v", name, got, err)
 			}
@@ -236,7 +240,7 @@ func TestResumeInserts(t *testing.T) {
 			t.Fatalf("%+v without an answer", done)
 		}
 		done, err := (&Import{Client: c, Into: "sql/t", File: file, Report: io.Discard, Resume: true}).Run(t.Context())
-		if err != nil || done != (Result{Written: rows - 1, Rejected: 1}) {
+		if err != nil || done != (bulk.Result{Written: rows - 1, Rejected: 1}) {
 			t.Errorf("answer %d lost: %+v, %v", lost, done, err)
 		}
 		var found struct{ Rows, Different int }

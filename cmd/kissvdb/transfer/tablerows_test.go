@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
 // TestExportLargeSchema checks that all rows are exported even if the database has too many tables or
@@ -48,7 +50,7 @@ func TestExportLargeSchema(t *testing.T) {
 			}
 			for i, line := range strings.Split(dump.String(), "\n")[2+c.tables:][:c.tables] {
 				if !strings.HasPrefix(line, fmt.Sprintf(`INSERT INTO "t%d"`, i)) || !strings.HasSuffix(line, want[i]) {
-					t.Fatalf("table %d: %s, want %s", i, Clip(line), Clip(want[i]))
+					t.Fatalf("table %d: %s, want %s", i, row.Clip(line), row.Clip(want[i]))
 				}
 			}
 		})

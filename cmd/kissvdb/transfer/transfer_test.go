@@ -15,6 +15,9 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
 func start(t *testing.T) *client.Client {
@@ -23,7 +26,7 @@ func start(t *testing.T) *client.Client {
 }
 
 // textFormats are the formats that every model supports.
-var textFormats = []Format{JSONLines, JSON, CSV, TSV}
+var textFormats = []formats.Format{formats.JSONLines, formats.JSON, formats.CSV, formats.TSV}
 
 // texts are strings that export and import are likely to corrupt.
 var texts = []string{
@@ -65,16 +68,16 @@ func TestResume(t *testing.T) {
 	if _, err := (&Import{Client: c, Into: "doc/others", File: file, Report: io.Discard, Resume: true}).Run(t.Context()); err == nil {
 		t.Error("an import to another place was resumed")
 	}
-	_, err = (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Resume: true, Options: Options{SkipLines: 1}}).Run(t.Context())
+	_, err = (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Resume: true, Options: formats.Options{SkipLines: 1}}).Run(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "needs the same --dialect and --skip-lines") {
 		t.Errorf("resuming from another line: %v", err)
 	}
 	before := c.Offset()
 	all, err := (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Resume: true}).Run(t.Context())
-	if err != nil || all != (Result{Written: rows, Rejected: 1}) {
+	if err != nil || all != (bulk.Result{Written: rows, Rejected: 1}) {
 		t.Fatalf("%+v, %v", all, err)
 	}
-	if wrote := int(c.Offset() - before); wrote < rows-first.Written-BatchRows || wrote > rows-first.Written {
+	if wrote := int(c.Offset() - before); wrote < rows-first.Written-bulk.BatchRows || wrote > rows-first.Written {
 		t.Errorf("%d rows were written after the first %d of %d", wrote, first.Written, rows)
 	}
 	n := 0
@@ -101,7 +104,7 @@ func TestKeys(t *testing.T) {
 	for i, value := range slices.Concat(scalars, texts) {
 		raw := json.RawMessage(value)
 		if i >= len(scalars) {
-			raw = json.RawMessage(Quote(value))
+			raw = json.RawMessage(row.Quote(value))
 		}
 		batch.Put(fmt.Sprint("k", i), raw)
 	}
@@ -120,7 +123,7 @@ func TestKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			text := file.String()
-			if _, err := (&Import{Client: to, Into: "state", File: "-", Stdin: &file, Report: t.Output(), Options: Options{Format: string(format)}}).Run(t.Context()); err != nil {
+			if _, err := (&Import{Client: to, Into: "state", File: "-", Stdin: &file, Report: t.Output(), Options: formats.Options{Format: string(format)}}).Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			count := [2]int{}

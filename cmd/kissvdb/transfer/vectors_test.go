@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
 )
 
 // TestVectors checks that export and import preserve every bit of the vectors, and the
@@ -49,14 +51,14 @@ func TestVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, format := range append(textFormats, NPY) {
+	for _, format := range append(textFormats, formats.NPY) {
 		t.Run(string(format), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "v."+string(format))
 			if n, err := (&Export{Client: c, From: "vector/from", File: file, Report: t.Output()}).Run(t.Context()); err != nil || n != len(texts) {
 				t.Fatalf("%d exported, %v", n, err)
 			}
 			im := &Import{Client: c, Into: "vector/" + string(format), File: file, Report: t.Output()}
-			if done, err := im.Run(t.Context()); err != nil || done != (Result{Written: len(texts)}) {
+			if done, err := im.Run(t.Context()); err != nil || done != (bulk.Result{Written: len(texts)}) {
 				t.Fatalf("%+v, %v", done, err)
 			}
 			if into, err := c.Vectors(string(format)).Describe(t.Context()); err != nil || into.Metric != client.Euclidean {

@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/partial"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 )
 
 // tableKinds creates every kind of table. Each query must have rows, and the same ones in a copy.
@@ -67,12 +70,12 @@ var textless = [][2]string{
 }
 
 // createTableKinds creates tableKinds and textless, and returns the error with which a copy must end.
-func createTableKinds(t *testing.T, c *client.Client) *IncompleteError {
+func createTableKinds(t *testing.T, c *client.Client) *sqldb.IncompleteError {
 	t.Helper()
 	for _, kind := range tableKinds {
 		mustRun(t, c, kind.script)
 	}
-	incomplete := &IncompleteError{}
+	incomplete := &sqldb.IncompleteError{}
 	for _, table := range textless {
 		mustRun(t, c, fmt.Sprintf("CREATE VIRTUAL TABLE %s USING fts5(a, %s); INSERT INTO %[1]s (rowid, a) VALUES (1, 'one')",
 			table[0], table[1]))
@@ -114,15 +117,15 @@ func TestEveryKindOfTable(t *testing.T) {
 			})
 		}
 	}
-	withBackup(t, from, func(restore func(context.Context, Restore, string) string) {
+	withBackup(t, from, func(restore func(context.Context, partial.Restore, string) string) {
 		to := startSQL(t)
 		for range 2 {
-			if report := restore(t.Context(), Restore{Client: to}, "sql"); !strings.HasSuffix(report, incomplete.Error()) {
+			if report := restore(t.Context(), partial.Restore{Client: to}, "sql"); !strings.HasSuffix(report, incomplete.Error()) {
 				t.Fatal(report)
 			}
 			expectSameTables(t, from, to)
 		}
-		expectText(t, restore(t.Context(), Restore{As: "second"}, "sql/plain"), "sql/second 2+0")
+		expectText(t, restore(t.Context(), partial.Restore{As: "second"}, "sql/plain"), "sql/second 2+0")
 		expectText(t, selectText(t, from, "SELECT * FROM second_config"), selectText(t, from, "SELECT * FROM plain_config"))
 	})
 	_, err := (&Export{Client: from, From: "sql/bare", File: "-", Stdout: io.Discard}).Run(t.Context())
@@ -133,7 +136,7 @@ func TestEveryKindOfTable(t *testing.T) {
 func TestEveryModuleIsCovered(t *testing.T) {
 	t.Parallel()
 	c := startSQL(t)
-	modules, err := QueryTexts(t.Context(), Cluster{Client: c}, "SELECT name FROM pragma_module_list ORDER BY 1")
+	modules, err := sqldb.QueryTexts(t.Context(), sqldb.Cluster{Client: c}, "SELECT name FROM pragma_module_list ORDER BY 1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +200,7 @@ func TestFinalComments(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	copyThrough(t, from, "sql", to, "sql", SQL)
+	copyThrough(t, from, "sql", to, "sql", formats.SQL)
 	expectText(t, selectText(t, to, "SELECT * FROM v LEFT JOIN t INDEXED BY i"), `["--" null]`)
 }
 
