@@ -1,5 +1,23 @@
-// Package transfer exports the data of a cluster to files, imports files written by other programs, and
-// restores parts of a backup into a running cluster. It uses only the cluster's public API.
+// Package transfer exports the data of a cluster to files, and imports files written by other programs. Like the
+// packages below it, it uses only the cluster's public API.
+//
+//	import.go, export.go  the entry points, which connect a file to the data that a location such as doc/books names
+//	sqltable.go           inserting into one SQL table, creating it if necessary, and reading it
+//
+// Each job has a package:
+//
+//	formats  reading and writing CSV, TSV, JSON and NumPy arrays
+//	sqldump  writing SQL dumps; loading scripts and SQLite files
+//	partial  restoring parts of a backup into a running cluster
+//	folder   importing a folder of texts
+//
+// They share these packages:
+//
+//	bulk     writing rows to a cluster in batches, and resuming that
+//	sqldb    reading the schema and the rows of a cluster's SQL database or of a SQLite file
+//	row      the rows that pass between all of them
+//
+// The tests that move data between clusters are in this package, because they check one job by means of another.
 package transfer
 
 import (

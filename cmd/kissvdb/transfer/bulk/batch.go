@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 )
 
-// These constants limit the size of a batch. batchRows is the most that a node accepts. batchBytes is far
+// These constants limit the size of a batch. BatchRows is the most that a node accepts. BatchBytes is far
 // below a node's request limit, and a batch exceeds it only if it consists of a single large row.
 const (
 	BatchRows  = 256

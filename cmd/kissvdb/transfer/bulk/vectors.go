@@ -26,10 +26,10 @@ type Vectors struct {
 	Metric client.Metric
 	// Dim is used if the collection has to be created. Zero means the dimension of the first valid vector.
 	Dim int
-	// Column is the dotted path of the field that holds the vector. If it is empty, vectorNames are tried.
+	// Column is the dotted path of the field that holds the vector. If it is empty, row.VectorNames are tried.
 	Column string
 	Notes  io.Writer
-	// examined is true once chooseColumn has found that the file keeps its vectors under one of vectorNames.
+	// examined is true once chooseColumn has found that the file keeps its vectors under one of row.VectorNames.
 	// Later rows then need not be searched for the field that holds the vector.
 	examined bool
 	exists   bool
@@ -76,7 +76,7 @@ func (v *Vectors) Prepare(ctx context.Context, c *client.Client, batch []row.Row
 	return err
 }
 
-// chooseColumn detects which field holds the vectors in a file that uses none of vectorNames. It fails if
+// chooseColumn detects which field holds the vectors in a file that uses none of row.VectorNames. It fails if
 // several fields look like vectors.
 func (v *Vectors) chooseColumn(batch []row.Row) error {
 	for i := 0; i < len(batch) && v.Column == "" && !v.examined; i++ {

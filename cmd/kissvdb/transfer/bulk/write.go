@@ -1,3 +1,12 @@
+// Package bulk writes many rows to a cluster. A [Writer] sends them in batches, a [Model] turns each row into a write,
+// and a [Checkpoint] lets an interrupted import continue.
+//
+//	write.go, batch.go       forming batches, and finding the rows that the cluster refuses; one transaction
+//	model.go, vectors.go     what a row means for keys, documents, SQL statements and vectors
+//	checkpoint.go            the counts of an import, and the file from which it resumes
+//	knownids.go, repeats.go  ids that repeat or already exist; errors that repeat
+//	orphans.go               the pragmas that decide when foreign keys are checked
+//	progress.go              the progress bar
 package bulk
 
 import (
@@ -114,7 +123,7 @@ func (w *batcher) flush(ctx context.Context) error {
 }
 
 // dropExisting removes the buffered rows that are known to exist in the cluster. Discovering an existing
-// row by trying to write it costs one request, so after batchRows rows have been skipped, dropExisting
+// row by trying to write it costs one request, so after BatchRows rows have been skipped, dropExisting
 // fetches all existing ids once.
 func (w *batcher) dropExisting(ctx context.Context) (err error) {
 	hasID := func(r row.Row) bool { return r.ID != "" }

@@ -1,3 +1,7 @@
+// Package folder keeps a collection of documents in step with a folder of Markdown and text files.
+//
+//	folder.go, folderwrite.go  the import; writing and deleting its documents
+//	textfile.go, title.go      finding and decoding the files; their titles
 package folder
 
 import (
@@ -20,7 +24,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// A Import stores each Markdown and text file below a folder as a document, whose id is the file's relative
+// An Import stores each Markdown and text file below a folder as a document, whose id is the file's relative
 // path. It changes only the documents of its source.
 type Import struct {
 	Client   *client.Client
@@ -34,7 +38,7 @@ type Import struct {
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
 }
 
-// A Result counts the files and documents of a FolderImport by outcome.
+// A Result counts the files and documents of an Import by outcome.
 type Result struct {
 	Written   int
 	Unchanged int
@@ -42,7 +46,7 @@ type Result struct {
 	Failed    int // files and subfolders that were not stored, and documents that were not deleted
 }
 
-// A importer is the state of one run of a FolderImport.
+// An importer is the state of one run of an Import.
 type importer struct {
 	Result
 	// client reads linearizably, because a new session must see what earlier imports have written.

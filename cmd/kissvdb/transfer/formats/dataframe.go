@@ -23,7 +23,7 @@ import (
 // number is normally dropped.
 const indexMember = "index"
 
-// prefixedRows is a rowReader that returns some buffered rows before it continues with another reader.
+// prefixedRows is a row.Reader that returns some buffered rows before it continues with another reader.
 type prefixedRows struct {
 	first []row.Row
 	then  row.Reader
@@ -38,7 +38,7 @@ func (q *prefixedRows) Next() (row.Row, error) {
 	return r, nil
 }
 
-// errRows is a rowReader that only returns an error, possibly io.EOF.
+// errRows is a row.Reader that only returns an error, possibly io.EOF.
 type errRows struct{ err error }
 
 func (f errRows) Next() (row.Row, error) { return row.Row{}, f.err }

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
-// extendedRows is a rowReader that converts the type wrappers of MongoDB's Extended JSON, such as
+// extendedRows is a row.Reader that converts the type wrappers of MongoDB's Extended JSON, such as
 // {"$oid": "..."}, to plain values.
 //
 // In a file exported from KissVDB, such objects are ordinary data and must not be converted. KissVDB always

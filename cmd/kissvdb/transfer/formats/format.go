@@ -1,3 +1,23 @@
+// Package formats reads rows from the files of other programs, and writes rows to files. It does not contact a cluster.
+// [Open] returns an [Input], whose syntax and types are detected unless [Options] name them. An [Encoder] writes a file
+// that yields the same rows when it is read again.
+//
+//	format.go                         the formats, and the kinds of data that they can hold
+//	options.go, encode.go             the entry points for reading and for writing
+//	input.go, unpack.go, encoding.go  input files: encodings, compression, signatures
+//	id.go                             finding or generating the id of each row
+//	csv.go, header.go, table.go       reading CSV and TSV: records, column names, rows
+//	preamble.go                       skipping introductory lines above a CSV header
+//	column.go, infer.go, number.go    inferring column types
+//	ambiguity.go                      suggesting flags for ambiguous columns
+//	declared.go                       the column types that an SQL table declares
+//	exact.go, exactcolumn.go          reading the files of databases, as --dialect names them
+//	postgres.go, mysql.go             the syntax of these files, and recognizing it
+//	tablewriter.go, formula.go        writing CSV and TSV
+//	postgreswriter.go                 writing PostgreSQL's CSV
+//	json.go, dataframe.go             JSON, and pandas DataFrames in JSON
+//	records.go, extended.go           records inside a JSON object; MongoDB's Extended JSON
+//	npy.go                            NumPy arrays
 package formats
 
 import (

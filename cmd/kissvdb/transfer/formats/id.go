@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )
 
-// An idReader wraps a rowReader and sets the id of each row, either from one of its fields or by generating
+// An idReader wraps a row.Reader and sets the id of each row, either from one of its fields or by generating
 // it.
 type idReader struct {
 	row.Reader

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// A Input is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
+// An Input is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
 type Input struct {
 	Format    Format
 	Size      int64       // the size of the content in bytes

@@ -16,7 +16,7 @@ import (
 )
 
 // API responses and GeoJSON files consist of a single JSON object, with the records in an array that may be
-// nested in further objects. Such a file is parsed as a stream, since the object may exceed maxRecord.
+// nested in further objects. Such a file is parsed as a stream, since the object may exceed MaxRecord.
 
 // An envelope describes a file that is one JSON object.
 type envelope struct {

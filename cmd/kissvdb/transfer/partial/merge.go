@@ -20,7 +20,7 @@ import (
 //
 // Each transaction makes the schema changes that its tables need, drops their triggers, inserts rows, and
 // recreates the triggers. Other clients therefore always see a complete schema, and an interruption leaves
-// nothing to clean up except holding tables (see tableGroup).
+// nothing to clean up except holding tables (see sqldb.TableGroup).
 type merge struct {
 	*copier
 	file    *sqldb.File
@@ -183,7 +183,7 @@ func (m *merge) copyHeld(ctx context.Context, tables []*sqldb.Table) (results []
 	return results, nil
 }
 
-// holdingTable is the model that inserts rows into a staging table without constraints. See tableGroup.
+// holdingTable is the model that inserts rows into a staging table without constraints. See sqldb.TableGroup.
 type holdingTable struct {
 	bulk.Statements
 	insert string

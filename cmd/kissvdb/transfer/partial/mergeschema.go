@@ -140,7 +140,7 @@ func replaces(changes []objectChange, existing *sqldb.Object) bool {
 	return slices.ContainsFunc(changes, func(c objectChange) bool { return c.from == existing })
 }
 
-// frame returns a function for batch.frame, which computes the statements to run before and after a batch
+// frame returns a function for bulk.Batch.Frame, which computes the statements to run before and after a batch
 // that writes to the named tables. These statements apply pending schema changes, and drop and recreate the
 // tables' triggers. The schema is read again for each batch, because other clients may change it.
 func (m *merge) frame(names ...string) func(context.Context) (before, after []client.Statement, err error) {

@@ -1,3 +1,11 @@
+// Package partial copies parts of a backup into a running cluster, which may already have some of the data. [Restore]
+// does this for any data, and [MergeFile] for the tables of a SQLite file.
+//
+//	restore.go, copier.go      selecting the parts; comparing and copying rows
+//	restoreitems.go            keys, documents and vectors
+//	merge.go, mergetable.go    copying tables into a database where they may already exist
+//	mergeschema.go, rename.go  schema changes; restoring a table under another name
+//	comparetable.go            comparing rows and their parent rows with the cluster
 package partial
 
 import (
@@ -102,7 +110,7 @@ func (r *Restore) SetName(name string) error {
 
 // Run copies the selected data from the backup, after first comparing all of it with the cluster. It writes
 // nothing if a pattern matches nothing in the backup, which is reported as client.ErrNotFound, or if a
-// table or collection in the cluster is incompatible with the backup. After an *IncompleteError, all
+// table or collection in the cluster is incompatible with the backup. After an *sqldb.IncompleteError, all
 // other data has been copied.
 func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	bar := bulk.NewBar(r.Bar)

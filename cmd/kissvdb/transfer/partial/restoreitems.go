@@ -115,7 +115,7 @@ func countKeys(from *offline.Data, p Pattern) (n int, err error) {
 }
 
 // listKeys lists the cluster's keys with the given prefix, like Client.List, but sizes its pages to hold
-// about batchBytes at most.
+// about bulk.BatchBytes at most.
 func listKeys(ctx context.Context, c *client.Client, prefix string) items {
 	return func(yield func(offline.Item, error) bool) {
 		query := url.Values{"prefix": {prefix}}

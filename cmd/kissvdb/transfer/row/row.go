@@ -1,3 +1,8 @@
+// Package row defines the unit of a transfer: a JSON object, or else an SQL statement.
+//
+//	row.go       rows, their members, and JSON
+//	reserved.go  the members that have a meaning, such as ids and vectors
+//	sql.go       SQL statements, and SQL values as JSON, literals and parameters
 package row
 
 import (
@@ -45,7 +50,7 @@ func NewMember(name string, value jsontext.Value) Member { return Member{name, Q
 // A Reader yields rows. At the end, next returns io.EOF.
 type Reader interface{ Next() (Row, error) }
 
-// ReaderFunc adapts a function to the rowReader interface.
+// ReaderFunc adapts a function to the Reader interface.
 type ReaderFunc func() (Row, error)
 
 // Next implements Reader.
@@ -104,7 +109,7 @@ func (r *Row) TakePath(path string) jsontext.Value {
 	return value
 }
 
-// At returns the value at path, like takePath, but does not remove it from the row.
+// At returns the value at path, like TakePath, but does not remove it from the row.
 func (r *Row) At(path string) jsontext.Value { return (&Row{Members: r.Members}).TakePath(path) }
 
 // Find returns the index of the first of the named members that exists, or -1.

@@ -55,7 +55,7 @@ func Literals(values []jsontext.Value) []string {
 }
 
 // Bound returns the statement with its values bound as parameters, so that they do not count toward the
-// length limit maxStatement.
+// limit for the length of a statement.
 func (c *Statement) Bound() client.Statement {
 	if c.Values == nil {
 		return client.Statement{SQL: c.SQL}
@@ -122,7 +122,7 @@ func QuoteText(text []byte) jsontext.Value {
 	return fmt.Appendf(nil, "%s%s}", rawTextStart, []byte(QuoteBlob(text)))
 }
 
-// RawText decodes a value that quoteText produced for text that is not valid UTF-8. It returns false for
+// RawText decodes a value that QuoteText produced for text that is not valid UTF-8. It returns false for
 // any other value.
 func RawText(value jsontext.Value) ([]byte, bool) {
 	blob, ok := bytes.CutPrefix(value, []byte(rawTextStart))
@@ -132,7 +132,7 @@ func RawText(value jsontext.Value) ([]byte, bool) {
 	return UnquoteBlob(blob[:len(blob)-1]), true
 }
 
-// UnquoteBlob is the inverse of quoteBlob.
+// UnquoteBlob is the inverse of QuoteBlob.
 func UnquoteBlob(value jsontext.Value) []byte {
 	var blob client.Blob
 	_ = blob.UnmarshalJSON(value) // a blob that was read from a database is always well-formed

@@ -1,3 +1,10 @@
+// Package sqldb reads the schema and the rows of a SQLite database, which is either a [Cluster] or a [File].
+//
+//	database.go, sqlitefile.go  queries on a cluster; on a file
+//	schema.go                   tables, indexes, views and triggers, in the order of their dependencies
+//	virtual.go, rowid.go        virtual tables; rowids
+//	groups.go                   the order in which rows can be inserted without violating a foreign key
+//	tablerows.go                the query that reads the rows of all tables
 package sqldb
 
 import (
@@ -37,7 +44,7 @@ func WithMaxTimeout(c *client.Client) *client.Client {
 
 // WasAborted reports whether err means that an operator aborted the statement. The import must not retry an
 // aborted statement, whereas it retries a statement that exceeds a limit by sending smaller requests. Both
-// errors have the same code, so wasAborted checks the message.
+// errors have the same code, so WasAborted checks the message.
 func WasAborted(err error) bool {
 	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
 }

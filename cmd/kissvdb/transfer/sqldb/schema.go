@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// A Object is a table, index, view or trigger.
+// An Object is a table, index, view or trigger.
 type Object struct {
 	Kind, Name, SQL string
 	// Owner is the table or view that an index or trigger belongs to. For a table or view, it is the
@@ -38,7 +38,7 @@ type Table struct {
 	FullText fullText
 
 	Positional bool // whether an INSERT may omit the column list
-	// WithoutRowid is the same table without its first column, if addRowids has put the rowid there.
+	// WithoutRowid is the same table without its first column, if a dump has put the rowid there.
 	WithoutRowid *Table
 }
 
@@ -49,7 +49,7 @@ const (
 )
 
 // ListSchema returns the objects in sqlite_schema that satisfy the given SQL condition, in order of creation.
-// It leaves schemaObject.table nil.
+// It leaves Object.Table nil.
 func ListSchema(ctx context.Context, db DB, where string) (objects []Object, err error) {
 	// The last column is NULL unless SQLite takes the object for a shadow table. If its suffix has the length of
 	// "_content" and "_docsize", the column holds the definition of the virtual table.
@@ -185,7 +185,7 @@ func (t *Table) Create() string {
 }
 
 // FixQuotes rewrites double-quoted string literals in a schema with single quotes. SQLite makes this change
-// as a side effect of renaming a column, so fixQuotes loads the schema into an in-memory database and
+// as a side effect of renaming a column, so FixQuotes loads the schema into an in-memory database and
 // renames a column there.
 func FixQuotes(ctx context.Context, objects []Object) (err error) {
 	f, err := OpenMemory()

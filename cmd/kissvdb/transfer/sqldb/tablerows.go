@@ -73,7 +73,7 @@ func (c Cluster) Rows(ctx context.Context, tables []*Table) iter.Seq2[TableRow, 
 	}
 }
 
-// RowsInParts is like cluster.rows, but falls back to several smaller queries if the node refuses a query as
+// RowsInParts is like Rows, but falls back to several smaller queries if the node refuses a query as
 // too large. It calls split() each time that happens.
 func (c Cluster) RowsInParts(ctx context.Context, tables []*Table, split func()) iter.Seq2[TableRow, error] {
 	return func(yield func(TableRow, error) bool) {

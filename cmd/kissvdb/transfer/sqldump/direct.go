@@ -200,7 +200,7 @@ func (s *scriptSteps) send(ctx context.Context, rows []row.Row) error {
 	return err
 }
 
-// scriptParts is the rowReader for a script that is committed in parts. It skips BEGIN, COMMIT, PRAGMA foreign_keys and
+// scriptParts is the row.Reader for a script that is committed in parts. It skips BEGIN, COMMIT, PRAGMA foreign_keys and
 // the statements that change no data.
 type scriptParts struct {
 	session      *session

@@ -1,3 +1,12 @@
+// Package sqldump exports and imports whole SQL databases. [OfCluster] and [OfFile] yield the statements of a dump, and
+// [WriteScript] and [WriteFile] store them. A [Loader] imports a script or a SQLite file.
+//
+//	dump.go, filedump.go               the dump of a cluster; of a SQLite file
+//	rowid.go                           the rowids that a dump must keep
+//	load.go, script.go                 importing through a temporary database; splitting a script
+//	direct.go, survey.go, cascades.go  running a script in the cluster; how it can remove rows
+//	foreignsql.go                      recognizing the scripts of other database systems
+//	extensions.go                      schemas that need functions or collations of other programs
 package sqldump
 
 import (
@@ -13,7 +22,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 )
 
-// OfCluster returns the statements that recreate objects, which readSchema has returned for the same names in only. It
+// OfCluster returns the statements that recreate objects, which sqldb.ReadSchema has returned for the same names in only. It
 // calls split() if it needs several queries to read the rows, in which case the rows might not come from a
 // single snapshot.
 func OfCluster(

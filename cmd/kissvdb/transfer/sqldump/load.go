@@ -34,7 +34,7 @@ const (
 	// imported atomically.
 	MaxScript = 8 << 20
 	// MaxDump is the size limit for a generated dump that is sent as a single request. It is larger than
-	// maxScript because a script is first run in a temporary database, whose dump can be longer than the
+	// MaxScript because a script is first run in a temporary database, whose dump can be longer than the
 	// script.
 	MaxDump = MaxScript + MaxScript/4
 	// maxStatement is the nodes' limit for the text of a statement.

@@ -129,8 +129,8 @@ func (s *survey) add(r row.Row, keysOff bool) {
 	}
 }
 
-// A session is a rowReader that follows the state of a connection through a script. It replaces the statements that
-// would have no effect in SQLite by noOperation. The exception is a pragma that turns foreign keys off inside a
+// A session is a row.Reader that follows the state of a connection through a script. It replaces the statements that
+// would have no effect in SQLite by bulk.NoOperation. The exception is a pragma that turns foreign keys off inside a
 // transaction, because obeying it can only keep rows.
 type session struct {
 	script row.Reader
