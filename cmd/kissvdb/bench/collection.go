@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/url"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -89,6 +91,6 @@ func waitIndexed(
 			return info, fmt.Errorf("collection %s on %s has only %d of %d vectors",
 				name, to.address, info.Count, loaded)
 		}
-		sleep(ctx, pollInterval)
+		task.Sleep(ctx, pollInterval)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -184,6 +186,6 @@ func (w *worker) loadOne(ctx context.Context, b *batches, number int) error {
 		case attempt == loadAttempts || !errors.Is(err, errOverloaded) || ctx.Err() != nil:
 			return err
 		}
-		sleep(ctx, errorBackoff)
+		task.Sleep(ctx, errorBackoff)
 	}
 }

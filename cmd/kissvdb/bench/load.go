@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -43,11 +46,11 @@ func measure(ctx context.Context, cfg Config, workers []*worker) (*Report, error
 	for _, w := range workers {
 		running.Go(func() { w.run(ctx, &phase) })
 	}
-	sleep(ctx, cfg.WarmUp)
+	task.Sleep(ctx, cfg.WarmUp)
 	usage, usageErr := startUsage(cfg.PIDs)
 	phase.Store(phaseMeasure)
 	start := time.Now()
-	sleep(ctx, cfg.Duration)
+	task.Sleep(ctx, cfg.Duration)
 	phase.Store(phaseStop)
 	report := &Report{Op: cfg.Op, Elapsed: time.Since(start)}
 	if usageErr == nil {
@@ -68,16 +71,6 @@ const (
 	phaseStop
 )
 
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // collect adds up the results of the workers after they have ended.
 func (r *Report) collect(workers []*worker) {
 	var all histogram
@@ -96,9 +89,7 @@ func (r *Report) latencies(all *histogram) {
 
 func (r *Report) fail(count uint64, first string) {
 	r.Failed += count
-	if r.Failure == "" {
-		r.Failure = first
-	}
+	r.Failure = cmp.Or(r.Failure, first)
 }
 
 // A step sends one request of a benchmark. It returns the number of items that the request found, or the
@@ -138,11 +129,9 @@ func (w *worker) run(ctx context.Context, phase *atomic.Int32) {
 		case err != nil:
 			if measured {
 				w.failed++
-				if w.failure == "" {
-					w.failure = err.Error()
-				}
+				w.failure = cmp.Or(w.failure, err.Error())
 			}
-			sleep(ctx, errorBackoff)
+			task.Sleep(ctx, errorBackoff)
 		case measured:
 			w.latencies.add(took)
 			w.got += uint64(got)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -197,7 +199,7 @@ func (r *streamRun) write(ctx context.Context, to target, report *Report) error 
 // writes.
 func (r *streamRun) pace(ctx context.Context, numbers chan<- int, next int, d time.Duration) int {
 	if r.cfg.Rate == 0 {
-		sleep(ctx, d)
+		task.Sleep(ctx, d)
 		return next
 	}
 	ticker := time.NewTicker(time.Second / time.Duration(r.cfg.Rate))
@@ -264,7 +266,7 @@ func (r *streamRun) drain(ctx context.Context) {
 		if !lagging {
 			return
 		}
-		sleep(ctx, drainPoll)
+		task.Sleep(ctx, drainPoll)
 	}
 }
 

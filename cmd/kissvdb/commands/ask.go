@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -74,9 +73,9 @@ func (c *AskDocuments) print(out *results.Printer, answer client.Answer) error {
 	}
 	rows := out.Rows(columns...)
 	for _, hit := range answer.Hits {
-		cells := []string{hit.ID, strconv.FormatFloat(hit.Score, 'f', 3, 64), hit.Field, hit.Passage, string(hit.Doc)}
+		cells := []string{hit.ID, formatScore(&hit.Score, 3), hit.Field, hit.Passage, string(hit.Doc)}
 		if out.Tabular() {
-			cells = slices.Insert(cells, similarityColumn, formatSimilarity(hit.Similarity))
+			cells = slices.Insert(cells, similarityColumn, formatScore(hit.Similarity, 3))
 		}
 		if err := rows.Add(hit, cells[:len(columns)]...); err != nil {
 			return err
@@ -90,7 +89,7 @@ func printPassages(out *results.Printer, hits []client.PassageHit) error {
 	for _, hit := range hits {
 		facts := fmt.Sprintf("%s, score %.3f", hit.Field, hit.Score)
 		if hit.Similarity != nil {
-			facts += ", similarity " + formatSimilarity(hit.Similarity)
+			facts += ", similarity " + formatScore(hit.Similarity, 3)
 		}
 		heading := fmt.Sprintf("%s (%s) %s", hit.ID, facts, hit.Doc)
 		passage := strings.Join(strings.Fields(hit.Passage), " ")
@@ -100,13 +99,6 @@ func printPassages(out *results.Printer, hits []client.PassageHit) error {
 		}
 	}
 	return nil
-}
-
-func formatSimilarity(similarity *float64) string {
-	if similarity == nil {
-		return ""
-	}
-	return strconv.FormatFloat(*similarity, 'f', 3, 64)
 }
 
 // noteUnembedded prints a note if the embedding of collection is incomplete, or has produced no passage.

@@ -165,5 +165,7 @@ func (s *Session) formatTime(t time.Time) string {
 	if t.IsZero() {
 		return s.Out.Absent("-")
 	}
-	return t.UTC().Format(time.RFC3339)
+	return formatSecond(t)
 }
+
+func formatSecond(t time.Time) string { return t.UTC().Format(time.RFC3339) }

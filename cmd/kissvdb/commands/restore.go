@@ -132,8 +132,6 @@ func parseMoment(flag, text string) (to offline.RestorePoint, err error) {
 	return to, nil
 }
 
-func formatSecond(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
 // askForCluster handles an *archive.AmbiguousError, which means that the source has backups of several
 // clusters. It lists those clusters on Stderr and returns a usage error that asks for --cluster. Other
 // errors are returned unchanged.

@@ -161,7 +161,7 @@ func printHits(out *results.Printer, hits []hitJSON) error {
 	rows := out.Rows(columns...)
 	for _, hit := range hits {
 		field, text := snippet(&hit.DocumentHit)
-		cells := []string{hit.ID, strconv.FormatFloat(hit.Score, 'f', 3, 64), field, text}
+		cells := []string{hit.ID, formatScore(&hit.Score, 3), field, text}
 		if titled {
 			cells = slices.Insert(cells, titleColumn, title(hit.Doc))
 		}
@@ -301,9 +301,9 @@ func (c *SearchVectors) print(out *results.Printer, hits []client.Hit) error {
 	}
 	rows := out.Rows(columns...)
 	for _, hit := range hits {
-		cells := []string{hit.ID, formatScore(&hit.Score)}
+		cells := []string{hit.ID, formatScore(&hit.Score, 6)}
 		if bothScores {
-			cells = append(cells, formatScore(hit.VectorScore), formatScore(hit.TextScore))
+			cells = append(cells, formatScore(hit.VectorScore, 6), formatScore(hit.TextScore, 6))
 		}
 		cells = append(cells, formatMeta(hit.Meta), formatVector(hit.Vector))
 		if err := rows.Add(hit, cells[:len(columns)]...); err != nil {
@@ -313,11 +313,11 @@ func (c *SearchVectors) print(out *results.Printer, hits []client.Hit) error {
 	return rows.Close()
 }
 
-func formatScore(score *float64) string {
+func formatScore(score *float64, decimals int) string {
 	if score == nil {
 		return ""
 	}
-	return strconv.FormatFloat(*score, 'f', 6, 64)
+	return strconv.FormatFloat(*score, 'f', decimals, 64)
 }
 
 func formatVector(vector []float32) string {

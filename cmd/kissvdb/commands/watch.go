@@ -1,11 +1,11 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
@@ -164,14 +164,11 @@ func (s *Session) printEvent(e *client.Event) error {
 			detail = formatMeta(e.Meta)
 		}
 	}
-	if detail == "" {
-		detail = e.Reason
-	}
 	when := ""
 	if !e.Time.IsZero() {
-		when = e.Time.UTC().Format(time.RFC3339)
+		when = formatSecond(e.Time)
 	}
-	return s.Out.Line(object, strconv.FormatUint(e.Offset, 10), when, e.Type, subject, detail)
+	return s.Out.Line(object, strconv.FormatUint(e.Offset, 10), when, e.Type, subject, cmp.Or(detail, e.Reason))
 }
 
 // markers describes the events that are not changes.

@@ -23,12 +23,7 @@ func readSchema(ctx context.Context, q querier) (schema, error) {
 // has reports whether there is an object with the given type and name.
 func (s schema) has(kind, name string) bool {
 	name = syntax.FoldName(name)
-	for _, o := range s {
-		if o.Type == kind && syntax.FoldName(o.Name) == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s, func(o object) bool { return o.Type == kind && syntax.FoldName(o.Name) == name })
 }
 
 // hasViewOf reports whether a view reads the table with the given folded name.

@@ -375,10 +375,7 @@ func (s *Server) logStart(log *slog.Logger) {
 	if s.Keyed() {
 		access = "key"
 	}
-	data := string(s.DataDir)
-	if data == "" {
-		data = "memory"
-	}
+	data := cmp.Or(string(s.DataDir), "memory")
 	log.Info("serving", "url", strings.Join(s.Advertised(), ","), "data", data, "access", access, "version", s.Version)
 }
 

@@ -64,13 +64,13 @@ func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 			// all columns, and another column uses the opposite decimal separator.
 			o.types[a.name] = typeText
 		} else {
-			o.decimal = separator
+			o.Decimal = separator
 		}
 	case a.among.invalid.found():
 		o.types[a.name] = typeText
-	case a.column.nulledBy(marker) && (o.null == "" || o.null == marker) &&
+	case a.column.nulledBy(marker) && (o.Null == "" || o.Null == marker) &&
 		(t.id < 0 || !columns[t.id].placeholders[marker]):
-		o.null = marker
+		o.Null = marker
 	case a.among.numbers == a.column.cells:
 		o.types[a.name] = typeNumber
 	default:
@@ -81,21 +81,21 @@ func (t *table) settle(o *tableOptions, columns []column, a *ambiguity) {
 // remarks returns warnings for the user about the suggested options, such as that the suggested decimal
 // separator is only a guess.
 func (t *table) remarks(suggested *tableOptions, columns []column) (remarks []string) {
-	if suggested.decimal != t.decimal {
+	if suggested.Decimal != t.Decimal {
 		remarks = append(remarks,
-			fmt.Sprintf("the decimal separator is probably %q, but check that", suggested.decimal))
+			fmt.Sprintf("the decimal separator is probably %q, but check that", suggested.Decimal))
 	}
 	var texts []string
 	conversions, _ := t.infer(suggested, columns)
 	for i, name := range t.names {
-		if suggested.null != t.null && columns[i].placeholders[suggested.null] &&
+		if suggested.Null != t.Null && columns[i].placeholders[suggested.Null] &&
 			conversions[i].columnType == typeText {
 			texts = append(texts, name)
 		}
 	}
 	if texts != nil {
 		remarks = append(remarks,
-			fmt.Sprintf("%s will also be null in the text of %s", suggested.null, strings.Join(texts, ", ")))
+			fmt.Sprintf("%s will also be null in the text of %s", suggested.Null, strings.Join(texts, ", ")))
 	}
 	return remarks
 }
@@ -117,8 +117,8 @@ func (o *tableOptions) flags() string {
 			flags = append(flags, flag+" "+shellQuote(value))
 		}
 	}
-	add("--decimal", o.decimal)
-	add("--null", o.null)
+	add("--decimal", o.Decimal)
+	add("--null", o.Null)
 	add("--types", strings.Join(types, ","))
 	return strings.Join(flags, " ")
 }

@@ -52,17 +52,17 @@ func (t *exactTable) open() error {
 }
 
 func (t *exactTable) setDelimiter() (err error) {
-	if t.decimal != "" || t.quotes != "" || t.delimiter == " " {
+	if t.Decimal != "" || t.Quotes != "" || t.Delimiter == " " {
 		return usage.Invalid("--dialect", "excludes --decimal, --quotes and a space as --delimiter")
 	}
 	usual := ","
 	if t.dialect.escapes {
 		usual = "\t"
-		if t.delimiter == `\` {
+		if t.Delimiter == `\` {
 			return usage.Invalid("--delimiter", "cannot be the backslash, which begins the escapes of --dialect mysql")
 		}
 	}
-	t.dialect.delimiter, err = parseDelimiter(cmp.Or(t.delimiter, usual))
+	t.dialect.delimiter, err = parseDelimiter(cmp.Or(t.Delimiter, usual))
 	return err
 }
 
@@ -159,9 +159,9 @@ func (t *exactTable) scanRows() error {
 // content returns the text of a cell, or false if the cell is NULL.
 func (t *exactTable) content(c cell) (text string, ok bool) {
 	if t.dialect.escapes {
-		return unescape(c.raw), c.raw != databaseNull && c.raw != cmp.Or(t.null, databaseNull)
+		return unescape(c.raw), c.raw != databaseNull && c.raw != cmp.Or(t.Null, databaseNull)
 	}
-	return c.raw, c.quoted || c.raw != t.null
+	return c.raw, c.quoted || c.raw != t.Null
 }
 
 func (t *exactTable) Next() (row.Row, error) {

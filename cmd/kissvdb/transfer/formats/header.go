@@ -37,15 +37,15 @@ func parseDelimiter(named string) (string, error) {
 // chooseDelimiter returns the delimiter given by --delimiter or a "sep=" line. Otherwise it picks the
 // delimiter that gives the most consistent number of cells per record in head, the start of the file.
 func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
-	if o.delimiter != "" {
-		return parseDelimiter(o.delimiter)
+	if o.Delimiter != "" {
+		return parseDelimiter(o.Delimiter)
 	}
 	if m := delimiterLine.FindSubmatch(head); m != nil {
 		return string(m[1]), nil
 	}
 	best, bestShare, tie := ",", 0.0, false
 	for delimiter := range strings.SplitSeq(delimiters, "") {
-		switch width, share := commonWidth(head, dialect{delimiter: delimiter, noQuotes: o.quotes == quotesNone}); {
+		switch width, share := commonWidth(head, dialect{delimiter: delimiter, noQuotes: o.Quotes == quotesNone}); {
 		case width < 2, share < bestShare:
 		case share == bestShare:
 			tie = true
@@ -54,13 +54,13 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 		}
 	}
 	if tie {
-		return "", fmt.Errorf("line %d: the delimiter is ambiguous: specify it with --delimiter", o.skipLines+1)
+		return "", fmt.Errorf("line %d: the delimiter is ambiguous: specify it with --delimiter", o.SkipLines+1)
 	}
 	// No delimiter fits a majority of the lines. That can happen if the text above the table (the preamble)
 	// is as long as the table, so look for a preamble with each delimiter.
 	if bestShare == 0 && o.columnNames == nil {
 		for delimiter := range strings.SplitSeq(delimiters, "") {
-			if o.hasPreamble(head, dialect{delimiter: delimiter, noQuotes: o.quotes == quotesNone}) {
+			if o.hasPreamble(head, dialect{delimiter: delimiter, noQuotes: o.Quotes == quotesNone}) {
 				return delimiter, nil
 			}
 		}
@@ -132,7 +132,7 @@ func (t *table) findHeader(head []byte) (err error) {
 // have been chosen as the header.
 func (t *table) reportHeader() {
 	switch line := t.header.line; {
-	case line <= t.skipLines+1:
+	case line <= t.SkipLines+1:
 	case line == 2:
 		fmt.Fprintln(t.notes, "The table starts in line 2. Line 1 is skipped.")
 	default:

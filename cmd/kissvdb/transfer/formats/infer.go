@@ -158,7 +158,7 @@ func (f *inference) guess(c *column, name string) (conversion, *ambiguity) {
 	in, doubt := f.notation(c, name)
 	s := &c.notations[in]
 	invalid := s.invalid
-	if !invalid.found() && !c.nulledBy(f.null) {
+	if !invalid.found() && !c.nulledBy(f.Null) {
 		invalid = c.placeholder
 	}
 	switch {
@@ -189,9 +189,9 @@ func (f *inference) notation(c *column, name string) (notation, *ambiguity) {
 		point, comma = f.implied(decimalPoint, c), f.implied(decimalComma, c)
 	}
 	switch cell := c.ambiguous.cell; {
-	case f.decimal == ",", f.decimal == "" && comma && !point:
+	case f.Decimal == ",", f.Decimal == "" && comma && !point:
 		return decimalComma, nil
-	case f.decimal == "" && point == comma && c.ambiguous.found() && (f.semicolons || strings.Contains(cell, ",")):
+	case f.Decimal == "" && point == comma && c.ambiguous.found() && (f.semicolons || strings.Contains(cell, ",")):
 		return 0, &ambiguity{column: c, name: name, at: c.ambiguous}
 	}
 	return decimalPoint, nil
@@ -206,7 +206,7 @@ func (f *inference) implied(in notation, c *column) bool {
 // in the given notation, rather than list separators as in 101,102. The evidence can be the --decimal flag,
 // an unambiguous number in this or another column, or a semicolon as the file's delimiter.
 func (f *inference) confirms(c *column, in notation) bool {
-	return f.decimal != "" || c.notations[in].certain || f.implied(in, c) || f.semicolons && in == decimalComma
+	return f.Decimal != "" || c.notations[in].certain || f.implied(in, c) || f.semicolons && in == decimalComma
 }
 
 func (f *inference) warnSeparated(c *column, name string, in notation) {

@@ -32,13 +32,12 @@ type Input struct {
 	target  Target
 	notes   io.Writer
 
-	file      *os.File // the input file, or a temporary copy of its contents
-	unpacked  bool
-	closers   []func() error    // run in reverse order by Close
-	charset   encoding.Encoding // the text encoding, or nil for UTF-8
-	skipLines int               // the number of leading lines that Text leaves out
-	exact     bool              // whether to avoid the guesses that could change or drop a cell
-	binary    bool              // whether cells may hold any bytes, so that their reader has to check the encoding
+	file     *os.File // the input file, or a temporary copy of its contents
+	unpacked bool
+	closers  []func() error    // run in reverse order by Close
+	charset  encoding.Encoding // the text encoding, or nil for UTF-8
+	exact    bool              // whether to avoid the guesses that could change or drop a cell
+	binary   bool              // whether cells may hold any bytes, so that their reader has to check the encoding
 }
 
 func (s *Input) open(path string, stdin io.Reader) error {
@@ -49,7 +48,7 @@ func (s *Input) open(path string, stdin io.Reader) error {
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, file.Close)
+	s.OnClose(file.Close)
 	info, err := file.Stat()
 	if err != nil {
 		return err
@@ -66,6 +65,9 @@ func (s *Input) open(path string, stdin io.Reader) error {
 
 // Name returns the name of a regular file that has the content.
 func (s *Input) Name() string { return s.file.Name() }
+
+// OnClose adds a function for Close to call.
+func (s *Input) OnClose(closer func() error) { s.closers = append(s.closers, closer) }
 
 // Close closes the file, and removes its temporary copies.
 func (s *Input) Close() {
@@ -106,7 +108,7 @@ func (s *Input) Text() *bufio.Reader {
 	if head, _ := text.Peek(HeadBytes); s.endsLinesWithCR(head) {
 		text = bufio.NewReaderSize(&crToLF{text}, HeadBytes)
 	}
-	discardLines(text, s.skipLines)
+	discardLines(text, s.options.SkipLines)
 	return text
 }
 
@@ -176,7 +178,7 @@ func (s *Input) setEncoding(name string, notes io.Writer) (err error) {
 	if s.charset = WideEncoding(start); s.charset != nil || s.binary {
 		return nil
 	}
-	if s.skipLines > 0 {
+	if s.options.SkipLines > 0 {
 		r = s.Text()
 	}
 	line, sample, err := firstNotUTF8(r)
@@ -184,7 +186,7 @@ func (s *Input) setEncoding(name string, notes io.Writer) (err error) {
 		return err
 	}
 	if s.exact || !looksWindows1252(sample) {
-		return fmt.Errorf("line %d: %w", s.skipLines+line, ErrNotUTF8)
+		return fmt.Errorf("line %d: %w", s.options.SkipLines+line, ErrNotUTF8)
 	}
 	s.charset = charmap.Windows1252
 	fmt.Fprintln(notes, "The text is read as Windows-1252. If letters are wrong, name its encoding with --encoding.")

@@ -143,7 +143,7 @@ const mysqlAdvice = "if the file comes from MySQL's INTO OUTFILE or has COPY's t
 // warnAboutTextFormat warns, once, if a record of --dialect postgres has \N between tabs. The tabs need not be the
 // delimiter, which is a comma unless the name of the file ends in .tsv.
 func (t *exactTable) warnAboutTextFormat(r record) {
-	if t.dialect.escapes || t.warnedAboutNull || t.null == databaseNull {
+	if t.dialect.escapes || t.warnedAboutNull || t.Null == databaseNull {
 		return
 	}
 	tabs := t.dialect.delimiter == "\t" || len(r.cells) == 1

@@ -161,7 +161,7 @@ func openNPY(src *Input) (*npyRows, error) {
 	}
 	n.values = bufio.NewReaderSize(values, HeadBytes)
 	if sidecar, err := os.Open(src.path + SidecarSuffix); err == nil {
-		src.closers = append(src.closers, sidecar.Close)
+		src.OnClose(sidecar.Close)
 		n.sidecar = &jsonLines{text: bufio.NewReaderSize(sidecar, HeadBytes)}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -73,7 +73,6 @@ func (s *Input) Prepare() error {
 	if s.Format == NPY || s.Format == SQLite {
 		return nil
 	}
-	s.skipLines = s.options.SkipLines
 	s.exact = s.options.Dialect != ""
 	s.binary = s.options.Dialect == DialectMySQL
 	if err := s.setEncoding(s.options.Encoding, s.notes); err != nil {
@@ -133,22 +132,21 @@ func (s *Input) openJSON(needsID bool) (in row.Reader, err error) {
 // column.
 func (s *Input) openTable(ids *idReader, progress func()) (row.Reader, error) {
 	o := &tableOptions{
-		delimiter: s.options.Delimiter, decimal: s.options.Decimal, quotes: s.options.Quotes,
-		columnNames: splitNames(s.options.Columns), plain: s.options.Plain, null: s.options.Null, skipLines: s.options.SkipLines,
-		ids: ids.names, notes: s.notes, sql: s.target.Table, progress: progress,
+		Options: s.options, columnNames: splitNames(s.options.Columns), ids: ids.names, sql: s.target.Table,
+		notes: s.notes, progress: progress,
 	}
-	if o.decimal != "" && o.decimal != "." && o.decimal != "," {
+	if o.Decimal != "" && o.Decimal != "." && o.Decimal != "," {
 		return nil, usage.Invalid("--decimal", "must be a period or a comma")
 	}
-	if o.quotes != "" && o.quotes != quotesCSV && o.quotes != quotesNone {
-		return nil, usage.Invalidf("--quotes", "must be %s or %s, not %q", quotesCSV, quotesNone, o.quotes)
+	if o.Quotes != "" && o.Quotes != quotesCSV && o.Quotes != quotesNone {
+		return nil, usage.Invalidf("--quotes", "must be %s or %s, not %q", quotesCSV, quotesNone, o.Quotes)
 	}
 	var err error
 	if o.types, err = parseTypes(s.options.Types); err != nil {
 		return nil, err
 	}
-	if s.Format == TSV && o.delimiter == "" {
-		o.delimiter = "\t"
+	if s.Format == TSV && o.Delimiter == "" {
+		o.Delimiter = "\t"
 	}
 	t := &table{tableOptions: o, src: s}
 	var in tableReader = t

@@ -34,7 +34,7 @@ func (t *table) mayBePostgres() bool {
 	needlessQuotes := slices.ContainsFunc(t.header.cells, func(c cell) bool {
 		return c.quoted && !strings.ContainsAny(c.raw, ",\"\r\n")
 	})
-	return t.dialect == dialect{delimiter: ","} && t.header.line == t.skipLines+1 && !t.padded && !needlessQuotes
+	return t.dialect == dialect{delimiter: ","} && t.header.line == t.SkipLines+1 && !t.padded && !needlessQuotes
 }
 
 // postgresDifference describes the first cell of r that is typical of PostgreSQL, and that --dialect postgres
@@ -55,7 +55,7 @@ func (t *table) postgresDifference(r record) string {
 		// Other programs write "" too, but only to tell a row without values from an empty line.
 		case c.raw == "" && c.quoted && (i > 0 || r.filled() > 0):
 			what = `"" is read as a missing value, not as empty text`
-		case c.raw == "" && declared.hasDefault && t.null == "" && r.filled() > 0:
+		case c.raw == "" && declared.hasDefault && t.Null == "" && r.filled() > 0:
 			what = "an empty cell gets the column's default, not NULL"
 		case declared.numeric && postgresBooleans[c.raw] != "":
 			what = c.raw + " is read as text, not as " + postgresBooleans[c.raw]
@@ -72,7 +72,7 @@ func (t *table) postgresDifference(r record) string {
 // isNullRow reports whether r is how PostgreSQL writes a row in which every value is NULL. With one column, that is an
 // empty line, which is common in lists and therefore counts only for an SQL table.
 func (t *table) isNullRow(r record) bool {
-	if t.null != "" || len(r.cells) == 1 && t.sql == nil {
+	if t.Null != "" || len(r.cells) == 1 && t.sql == nil {
 		return false
 	}
 	hasValue := func(c cell) bool { return c.quoted || c.raw != "" }

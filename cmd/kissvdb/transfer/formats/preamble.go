@@ -25,7 +25,7 @@ var period = regexp.MustCompile(`^((1[89]|2[01])\d\d([-/]\d\d){0,2}|\d\d?[./]\d\
 // sampleRecords parses head, the start of the file, and returns enough records from the given line onward
 // to detect a preamble. Leading empty records are skipped.
 func (o *tableOptions) sampleRecords(head []byte, d dialect, line int) (sample []record) {
-	in := &recordReader{dialect: d, text: bufio.NewReader(bytes.NewReader(head)), line: o.skipLines}
+	in := &recordReader{dialect: d, text: bufio.NewReader(bytes.NewReader(head)), line: o.SkipLines}
 	for r, err := in.read(); err == nil && len(sample) <= maxPreamble+sampleRows; r, err = in.read() {
 		if r.line >= line && (sample != nil || r.filled() > 0) {
 			r.cells = slices.Clone(r.cells)

@@ -24,14 +24,9 @@ const (
 // tableOptions holds the options for reading a CSV or TSV file. Syntax options that are empty are detected
 // from the file.
 type tableOptions struct {
-	delimiter   string
-	decimal     string
-	quotes      string
+	Options
 	types       columnTypes
 	columnNames []string       // the column names for a file without a header
-	skipLines   int            // the number of lines that the source leaves out
-	null        string         // the text of cells that stand for null
-	plain       bool           // whether to keep apostrophes that precede formulas
 	ids         []string       // columns that may hold the id, in order of preference
 	sql         *DeclaredTable // the destination table, or nil if the destination is not SQL
 	notes       io.Writer
@@ -77,12 +72,12 @@ func (t *table) open() error {
 	} else if !errors.Is(err, io.EOF) {
 		return err
 	}
-	t.dialect.noQuotes = t.quotes == quotesNone
+	t.dialect.noQuotes = t.Quotes == quotesNone
 	if t.dialect.delimiter, err = chooseDelimiter(head, t.tableOptions); err != nil {
 		return err
 	}
 	columns, err := t.scan(head)
-	if t.quotes == "" && t.quotesAreLiteral() {
+	if t.Quotes == "" && t.quotesAreLiteral() {
 		t.dialect.noQuotes = true
 		columns, err = t.scan(head)
 	}
@@ -90,7 +85,7 @@ func (t *table) open() error {
 		return err
 	}
 	t.reportHeader()
-	if t.delimiter != "" {
+	if t.Delimiter != "" {
 		t.warnAboutDelimiter(t.header)
 	}
 	if t.marked {
@@ -101,7 +96,7 @@ func (t *table) open() error {
 		fmt.Fprintf(t.notes, "warning: %s: if PostgreSQL wrote the file, import it with --dialect postgres\n",
 			t.postgresHint)
 	}
-	t.mysqlHint.report(t.notes, t.null)
+	t.mysqlHint.report(t.notes, t.Null)
 	if err := t.nameColumns(columns); err != nil {
 		return err
 	}
@@ -150,7 +145,7 @@ func (t *table) inferTypes(columns []column) error {
 
 // records returns a reader that parses the file from its beginning with dialect d.
 func (t *table) records(d dialect) *recordReader {
-	in := &recordReader{dialect: d, text: t.src.Text(), line: t.skipLines}
+	in := &recordReader{dialect: d, text: t.src.Text(), line: t.SkipLines}
 	// Skip Excel's "sep=" line. An error from Peek can be ignored, because the next read returns it again.
 	if head, _ := in.text.Peek(HeadBytes); !t.src.exact && delimiterLine.Match(head) {
 		_, _ = in.nextLine() // cannot fail, because Peek has buffered the line
@@ -206,7 +201,7 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 			}
 		}
 	})
-	t.marked = !t.plain && formulas.marked && !formulas.unmarked
+	t.marked = !t.Plain && formulas.marked && !formulas.unmarked
 	return columns, err
 }
 
@@ -265,7 +260,7 @@ func (t *table) rectangular() bool {
 	}
 }
 
-func (t *table) isNull(c cell) bool { return t.null != "" && !c.quoted && c.text() == t.null }
+func (t *table) isNull(c cell) bool { return t.Null != "" && !c.quoted && c.text() == t.Null }
 
 func (t *table) unmark(cell string) string {
 	if t.marked && isMarked(cell) {

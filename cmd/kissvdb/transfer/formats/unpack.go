@@ -65,7 +65,7 @@ func (s *Input) spool(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, func() error { return errors.Join(file.Close(), os.Remove(file.Name())) })
+	s.OnClose(func() error { return errors.Join(file.Close(), os.Remove(file.Name())) })
 	size, err := io.Copy(file, r)
 	s.file, s.Size = file, size
 	return err

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -54,16 +53,10 @@ type Loader struct {
 
 	// incomplete is the *sqldb.IncompleteError with which an otherwise successful import ends, or nil.
 	incomplete error
-	closers    []func() error // run in reverse order when Load returns
 }
 
 // Load imports the input. After an *sqldb.IncompleteError, all other data has been written.
 func (l *Loader) Load(ctx context.Context) (err error) {
-	defer func() {
-		for _, closer := range slices.Backward(l.closers) {
-			_ = closer() // The files were only read, or are temporary.
-		}
-	}()
 	if l.Input.Format == formats.SQLite {
 		err = l.withSchemaWarnings(ctx, l.loadSQLite)
 	} else {
@@ -98,7 +91,7 @@ func (l *Loader) loadSQLite(ctx context.Context) error {
 func (l *Loader) openSQLite(path, mode string) (*sqldb.File, error) {
 	f, err := sqldb.OpenFile(path, mode)
 	if err == nil {
-		l.closers = append(l.closers, f.Close)
+		l.Input.OnClose(f.Close)
 	}
 	return f, err
 }
@@ -245,7 +238,7 @@ func (l *Loader) stage(ctx context.Context) (*staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.closers = append(l.closers, func() error { return os.RemoveAll(dir) })
+	l.Input.OnClose(func() error { return os.RemoveAll(dir) })
 	path := filepath.Join(dir, "staged.db")
 	s, err := l.runLocally(ctx, path, existing)
 	if s == nil {
