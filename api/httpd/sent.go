@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // AwaitSent waits until the kernel has sent what was flushed to the connection of r so far, or until ctx ends. It
@@ -20,9 +22,7 @@ func AwaitSent(ctx context.Context, r *http.Request) {
 	goal := sent + unsent // Other HTTP/2 streams may keep adding bytes.
 	for began := time.Now(); unsent > 0 && sent < goal; sent, unsent = sendProgress(s.conn) {
 		pause := min(time.Millisecond+time.Since(began)/8, time.Second)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !task.Sleep(ctx, pause) {
 			return
 		}
 	}

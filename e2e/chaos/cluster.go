@@ -18,6 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/disk"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -222,10 +223,8 @@ func eventually(timeout time.Duration, what string, check func(context.Context) 
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, backoff) {
 			return fmt.Errorf("waited %s for %s: %w", timeout, what, last)
-		case <-time.After(backoff):
 		}
 	}
 }

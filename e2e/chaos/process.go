@@ -126,23 +126,6 @@ func runProcess(text string, in io.Reader, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	s.hooks.Dial = links.dialer(loopbackPipe)
+	s.hooks.Dial = links.dialer(ports.Pair)
 	return s.run(ctx, context.Background())
-}
-
-// loopbackPipe returns the two ends of a TCP connection within this process.
-func loopbackPipe() (near, far net.Conn, err error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, nil, err
-	}
-	defer listener.Close()
-	if near, err = net.Dial("tcp", listener.Addr().String()); err != nil {
-		return nil, nil, err
-	}
-	if far, err = listener.Accept(); err != nil {
-		near.Close()
-		return nil, nil, err
-	}
-	return near, far, nil
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -77,7 +78,7 @@ func (s *simulator) supersedeLeader(c *cluster, _ *member, r *rand.Rand) error {
 		c.cutTo(leader, false)
 		stored(stepTimeout)
 		// Give the old leader time to finish writing the new term to its disk.
-		n.sleep(time.Microsecond)
+		task.Sleep(n.alive, time.Microsecond)
 		return nil
 	})(stepTimeout)
 	return nil

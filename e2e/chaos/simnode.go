@@ -239,13 +239,3 @@ func (n *simNode) failpoint(p failpoint.Point) (err error) {
 	}
 	return err
 }
-
-// sleep blocks the calling goroutine for d, or until the node crashes.
-func (n *simNode) sleep(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-n.alive.Done():
-	}
-}

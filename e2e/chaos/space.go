@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // tightenDisks leaves tightSpace on the disk of p, or on all disks. Those nodes keep only one snapshot, and compact its
@@ -56,10 +57,8 @@ func (w *worker) churnTables(ctx context.Context) error {
 				return fmt.Errorf("%s: %w", sql, err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, between(w.random, time.Second, 15*time.Second)) {
 			return nil
-		case <-time.After(between(w.random, time.Second, 15*time.Second)):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -112,9 +113,9 @@ func (t *traps) spring(n *simNode, step failpoint.Name) (err error) {
 	}
 	switch d := n.simulator.delays; {
 	case step == failpoint.BeforePersist && d.Snapshot > 0:
-		n.sleep(rand.N(d.Snapshot))
+		task.Sleep(n.alive, rand.N(d.Snapshot))
 	case d.Step > 0 && rand.IntN(4) == 0 && slices.Contains(blockingSteps, step):
-		n.sleep(rand.N(d.Step))
+		task.Sleep(n.alive, rand.N(d.Step))
 	}
 	return err
 }
@@ -233,7 +234,7 @@ func (s *simulator) cutPower(c *cluster, p *member, r *rand.Rand) error {
 // block returns a trap action that sleeps for d.
 func block(d time.Duration) func(*simNode) error {
 	return func(n *simNode) error {
-		n.sleep(d)
+		task.Sleep(n.alive, d)
 		return nil
 	}
 }
@@ -241,7 +242,7 @@ func block(d time.Duration) func(*simNode) error {
 // delay returns a trap action that sleeps for a random time up to longest.
 func delay(longest time.Duration) func(*simNode) error {
 	return func(n *simNode) error {
-		n.sleep(rand.N(longest))
+		task.Sleep(n.alive, rand.N(longest))
 		return nil
 	}
 }

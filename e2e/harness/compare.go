@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // Compare checks, through their APIs alone, that nodes have the same state at one index of the
@@ -82,10 +84,8 @@ func Poll(ctx context.Context, check func() error) error {
 		if err == nil || errors.Is(err, errDiffer) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, 5*time.Millisecond+min(time.Since(start)/100, 100*time.Millisecond)) {
 			return errors.Join(ctx.Err(), err)
-		case <-time.After(5*time.Millisecond + min(time.Since(start)/100, 100*time.Millisecond)):
 		}
 	}
 }

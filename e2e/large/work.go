@@ -17,6 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // set generates vectors that resemble text embeddings: they cluster around topics, and vary in only a few
@@ -145,10 +146,8 @@ func waitIndexed(ctx context.Context, of client.Vectors) (string, error) {
 		if info.Unindexed < 64 {
 			return fmt.Sprintf("the collection counts %d MiB", info.Memory>>20), nil
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, 200*time.Millisecond) {
 			return "", ctx.Err()
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

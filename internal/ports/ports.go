@@ -87,3 +87,25 @@ func List(first, n int) []string {
 	}
 	return addresses
 }
+
+// Pair returns the two ends of one loopback connection.
+func Pair() (near, far net.Conn, err error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, nil, err
+	}
+	defer l.Close()
+	if near, err = net.Dial("tcp", l.Addr().String()); err != nil {
+		return nil, nil, err
+	}
+	for {
+		if far, err = l.Accept(); err != nil {
+			near.Close()
+			return nil, nil, err
+		}
+		if far.RemoteAddr().String() == near.LocalAddr().String() {
+			return near, far, nil
+		}
+		far.Close() // This connection comes from another process, not from the dial above.
+	}
+}

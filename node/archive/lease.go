@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // S3 has no locks. Instead, an object locks/add-ID or locks/remove-ID marks an operation in progress, and
@@ -125,10 +127,8 @@ func (b *bucket) acquire(ctx context.Context, own string, mode lockMode) (time.T
 		if err := b.remove(ctx, own); err != nil {
 			return written, err
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, lockRetry) {
 			return written, fmt.Errorf("another process is using the backups: %w", ctx.Err())
-		case <-time.After(lockRetry):
 		}
 	}
 }

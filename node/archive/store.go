@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // store holds small objects under slash-separated names.
@@ -211,10 +212,8 @@ func (f directory) lock(ctx context.Context, mode lockMode) (unlock func(), err 
 		if err = unix.Flock(int(file.Fd()), how|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, 50*time.Millisecond) {
 			return nil, errors.Join(fmt.Errorf("another process is using the backups: %w", ctx.Err()), file.Close())
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
@@ -91,12 +92,7 @@ func (s *Snapshots) link(from, to string) error {
 // cannotLink reports whether err, returned by os.Link, means that the file must be copied instead.
 func cannotLink(err error) bool {
 	causes := []error{fs.ErrNotExist, syscall.EXDEV, syscall.EMLINK, syscall.EPERM, syscall.ENOTSUP, syscall.ENOSYS}
-	for _, e := range causes {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 // copyFile makes a durable copy of the first size bytes of f and returns their

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"syscall"
+
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // network connects the members' peer ports: real TCP over loopback, through a forwarder per
@@ -133,7 +135,7 @@ func (n *network) dialer(from string) func(ctx context.Context, network, address
 		if err != nil {
 			return nil, err
 		}
-		near, inner, err := tcpPair()
+		near, inner, err := ports.Pair()
 		if err != nil {
 			return nil, errors.Join(err, far.Close())
 		}
@@ -192,27 +194,5 @@ func (n *network) forward(dst, src net.Conn, l link, closed <-chan struct{}) {
 			_ = n.await(l, closed)
 			return
 		}
-	}
-}
-
-// tcpPair returns the two ends of one loopback connection.
-func tcpPair() (near, far net.Conn, err error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, nil, err
-	}
-	defer l.Close()
-	if near, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		return nil, nil, err
-	}
-	for {
-		if far, err = l.Accept(); err != nil {
-			near.Close()
-			return nil, nil, err
-		}
-		if far.RemoteAddr().String() == near.LocalAddr().String() {
-			return near, far, nil
-		}
-		far.Close() // This connection comes from another process, not from the dial above.
 	}
 }

@@ -18,6 +18,8 @@ import (
 
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -103,10 +105,8 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 		if !retry {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !task.Sleep(ctx, pause) {
 			return err
-		case <-time.After(pause):
 		}
 	}
 }

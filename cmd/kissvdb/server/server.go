@@ -298,10 +298,8 @@ func (s *Server) awaitOwnNames(
 					"check BIND_ADDR and the peer address",
 					"name", host, "error", err)
 			}
-			select {
-			case <-ctx.Done():
+			if !task.Sleep(ctx, 250*time.Millisecond) {
 				return false
-			case <-time.After(250 * time.Millisecond):
 			}
 		}
 	}

@@ -132,19 +132,11 @@ func IsStoreTable(name string) bool { return strings.EqualFold(name, StoreTable)
 // RunsQueries reports whether sql is a query, a statement that changes rows, or CREATE TABLE AS. Only these
 // statements can evaluate a SELECT when they run.
 func RunsQueries(sql string) bool {
-	switch word := FirstWord(sql); word {
+	switch FirstWord(sql) {
 	case "SELECT", "VALUES":
 		return true
 	case "CREATE":
-		l := lexer{text: sql}
-		l.accept(word)
-		_ = l.accept("TEMP") || l.accept("TEMPORARY")
-		if !l.accept("TABLE") {
-			return false
-		}
-		l.accept("IF", "NOT", "EXISTS")
-		l.tableName()
-		return l.accept("AS")
+		return createsTableFromQuery(sql)
 	}
 	return CountsRows(sql)
 }

@@ -85,9 +85,6 @@ func Stride(dim int, metric Metric) int {
 	return roundUp(dim, kernel.CodeLane)
 }
 
-// Metric returns the metric of the scores.
-func (q *Quantizer) Metric() Metric { return q.metric }
-
 // Dim returns the dimension of the vectors.
 func (q *Quantizer) Dim() int { return q.dim }
 
