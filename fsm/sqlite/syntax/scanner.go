@@ -21,6 +21,15 @@ func (s *Scanner) Next() string {
 // Accept consumes the next tokens if they equal the given ones, ignoring case.
 func (s *Scanner) Accept(tokens ...string) bool { return s.l.accept(tokens...) }
 
+// SkipPast consumes the tokens up to and including the given one, or else all tokens.
+func (s *Scanner) SkipPast(token string) {
+	for !s.Accept(token) {
+		if s.Next() == "" {
+			return
+		}
+	}
+}
+
 // Name consumes a name, and returns it unquoted and folded. It returns "" if the next token is not a name.
 func (s *Scanner) Name() string {
 	name, _ := s.l.name()

@@ -43,30 +43,30 @@ type Change struct {
 
 // ParseChange describes a statement, judging by its text alone. It does not validate the statement.
 func ParseChange(sql string) Change {
-	l := lexer{text: sql}
+	s := NewScanner(sql)
 	var c Change
-	if l.accept("WITH") {
-		l.skipCommonTables()
+	if s.Accept("WITH") {
+		skipCommonTables(&s)
 	}
-	switch _, verb := l.next(); FoldName(verb) {
+	switch FoldName(s.Next()) {
 	case "create":
-		c = l.create()
+		c = parseCreate(&s)
 	case "drop":
 		c.Op = OpDrop
-		c.Type, _ = l.name()
-		l.accept("IF", "EXISTS")
-		c.Target = l.qualifiedName()
+		c.Type = s.Name()
+		s.Accept("IF", "EXISTS")
+		c.Target = qualifiedName(&s)
 	case "alter":
-		c = l.alter()
+		c = parseAlter(&s)
 	case "insert":
-		c = l.write(OpInsert)
+		c = parseWrite(&s, OpInsert)
 	case "replace":
-		c = l.write(OpInsert)
+		c = parseWrite(&s, OpInsert)
 		c.Overwrites = true
 	case "update":
-		c = l.write(OpUpdate)
+		c = parseWrite(&s, OpUpdate)
 	case "delete":
-		c = l.write(OpDelete)
+		c = parseWrite(&s, OpDelete)
 	default:
 		return c
 	}
@@ -75,89 +75,87 @@ func ParseChange(sql string) Change {
 }
 
 // skipCommonTables advances to the verb of the write that follows WITH, or else to the end of the text.
-func (l *lexer) skipCommonTables() {
-	for kind, token := l.next(); kind != tokenEnd; kind, token = l.next() {
-		ahead := *l
-		if token == ")" && (ahead.accept("INSERT") || ahead.accept("REPLACE", "INTO") || ahead.accept("UPDATE") || ahead.accept("DELETE")) {
+func skipCommonTables(s *Scanner) {
+	for token := s.Next(); token != ""; token = s.Next() {
+		ahead := *s
+		if token == ")" && (ahead.Accept("INSERT") || ahead.Accept("REPLACE", "INTO") || ahead.Accept("UPDATE") || ahead.Accept("DELETE")) {
 			return
 		}
 	}
 }
 
-// create parses the text after CREATE.
-func (l *lexer) create() Change {
+// parseCreate parses the text after CREATE.
+func parseCreate(s *Scanner) Change {
 	c := Change{Op: OpCreate}
-	temporary := l.accept("TEMP") || l.accept("TEMPORARY")
-	_ = l.accept("UNIQUE") || l.accept("VIRTUAL")
-	c.Type, _ = l.name()
-	l.accept("IF", "NOT", "EXISTS")
-	c.Target = l.qualifiedName()
+	temporary := s.Accept("TEMP") || s.Accept("TEMPORARY")
+	_ = s.Accept("UNIQUE") || s.Accept("VIRTUAL")
+	c.Type = s.Name()
+	s.Accept("IF", "NOT", "EXISTS")
+	c.Target = qualifiedName(s)
 	if temporary {
 		c.Target.Schema = "temp"
 	}
-	if l.accept("USING") {
-		c.Operand, _ = l.name()
+	if s.Accept("USING") {
+		c.Operand = s.Name()
 	}
 	if c.Type == "trigger" {
-		for l.at < len(l.text) && !l.accept("ON") {
-			l.next()
-		}
-		c.Operand = l.qualifiedName().Object
+		s.SkipPast("ON")
+		c.Operand = qualifiedName(s).Object
 	}
 	return c
 }
 
-// alter parses the text after ALTER.
-func (l *lexer) alter() Change {
+// parseAlter parses the text after ALTER.
+func parseAlter(s *Scanner) Change {
 	c := Change{Op: OpAlter}
-	c.Type, _ = l.name()
-	c.Target = l.qualifiedName()
+	c.Type = s.Name()
+	c.Target = qualifiedName(s)
 	switch {
-	case l.accept("RENAME", "TO"):
+	case s.Accept("RENAME", "TO"):
 		c.Op = OpRename
-		c.Operand, _ = l.name()
-	case l.accept("ADD"):
+		c.Operand = s.Name()
+	case s.Accept("ADD"):
 		c.Op = OpAddColumn
-	case l.accept("DROP", "COLUMN") || l.accept("DROP"):
+	case s.Accept("DROP", "COLUMN") || s.Accept("DROP"):
 		c.Op = OpDropColumn
-		c.Operand, _ = l.name()
+		c.Operand = s.Name()
 	}
 	return c
 }
 
-// write parses the text after the verb of a statement that changes rows.
-func (l *lexer) write(op Op) Change {
+// parseWrite parses the text after the verb of a statement that changes rows.
+func parseWrite(s *Scanner, op Op) Change {
 	c := Change{Op: op}
-	if l.accept("OR") {
-		resolution, _ := l.name()
+	if s.Accept("OR") {
+		resolution := s.Name()
 		c.Overwrites = resolution == "replace"
 	}
-	_ = l.accept("INTO") || l.accept("FROM")
-	c.Target = l.qualifiedName()
+	_ = s.Accept("INTO") || s.Accept("FROM")
+	c.Target = qualifiedName(s)
 	return c
 }
 
-func (l *lexer) qualifiedName() (n Name) {
-	n.Object, _ = l.name()
-	if l.accept(".") {
+func qualifiedName(s *Scanner) (n Name) {
+	n.Object = s.Name()
+	if s.Accept(".") {
 		n.Schema = n.Object
-		n.Object, _ = l.name()
+		n.Object = s.Name()
 	}
 	return n
 }
 
 // addClauses sets the fields that depend on clauses anywhere in the statement.
 func (c *Change) addClauses(sql string) {
-	l := lexer{text: sql}
-	inFrom := []bool{false} // for each open parenthesis, whether the lexer is within a FROM clause
-	for kind, token := l.next(); kind != tokenEnd; kind, token = l.next() {
-		ahead, depth := l, len(inFrom)-1
+	s := NewScanner(sql)
+	inFrom := []bool{false} // for each open parenthesis, whether the scanner is within a FROM clause
+	for token := s.Next(); token != ""; token = s.Next() {
+		ahead, depth := s, len(inFrom)-1
 		word := FoldName(token)
 		switch word {
 		case "references":
-			c.Parents = append(c.Parents, ahead.qualifiedName().Object)
+			c.Parents = append(c.Parents, qualifiedName(&ahead).Object)
 		case "do":
-			c.Overwrites = c.Overwrites || ahead.accept("UPDATE")
+			c.Overwrites = c.Overwrites || ahead.Accept("UPDATE")
 		case "from", "select", "values", "where", "group", "order":
 			inFrom[depth] = word == "from"
 		case "(":
@@ -166,21 +164,7 @@ func (c *Change) addClauses(sql string) {
 			inFrom = inFrom[:max(depth, 1)]
 		}
 		if slices.Contains([]string{"from", "join", ",", "("}, word) && inFrom[depth] {
-			c.Sources = append(c.Sources, ahead.qualifiedName())
+			c.Sources = append(c.Sources, qualifiedName(&ahead))
 		}
 	}
-}
-
-// ExternalContent returns the folded name of the table or view that an FTS5 table indexes, given the statement that
-// creates the FTS5 table. The name is empty for a table without content, and ok is false for all other statements.
-func ExternalContent(sql string) (name string, ok bool) {
-	l := lexer{text: sql}
-	if !l.accept("CREATE") {
-		return "", false
-	}
-	if c := l.create(); c.Type != "table" || c.Operand != "fts5" {
-		return "", false
-	}
-	_, name, ok = fullTextColumns(&l)
-	return FoldName(name), ok
 }

@@ -191,3 +191,22 @@ func fullTextColumns(l *lexer) (columns, content string, external bool) {
 		}
 	}
 }
+
+// ExternalContent returns the folded name of the table or view that an FTS5 table indexes, given the statement that
+// creates the FTS5 table. The name is empty for a table without content, and ok is false for all other statements.
+func ExternalContent(sql string) (name string, ok bool) {
+	l := lexer{text: sql}
+	if !l.accept("CREATE", "VIRTUAL", "TABLE") {
+		return "", false
+	}
+	l.accept("IF", "NOT", "EXISTS")
+	l.tableName()
+	if !l.accept("USING") {
+		return "", false
+	}
+	if module, _ := l.name(); module != "fts5" {
+		return "", false
+	}
+	_, name, ok = fullTextColumns(&l)
+	return FoldName(name), ok
+}

@@ -59,18 +59,9 @@ func renameTable(ctx context.Context, objects []sqldb.Object, name string) (rena
 // form that sqlite_schema stores.
 func withIndexName(sql, name string) string {
 	s := syntax.NewScanner(sql)
-	skipPast(&s, "index")
+	s.SkipPast("index")
 	old := s.Next()
 	return sql[:s.Offset()-len(old)] + sqlite3.QuoteIdentifier(name) + sql[s.Offset():]
-}
-
-// skipPast consumes the tokens up to and including the given one, or else all tokens.
-func skipPast(s *syntax.Scanner, token string) {
-	for !s.Accept(token) {
-		if s.Next() == "" {
-			return
-		}
-	}
 }
 
 // withoutForeignKeys returns a CREATE TABLE without its foreign keys.
@@ -101,13 +92,13 @@ func acceptForeignKey(s *syntax.Scanner) bool {
 	}
 	// FOREIGN and REFERENCES are reserved words in SQLite, so they cannot be the name of a table or column.
 	if s.Accept("foreign") {
-		skipPast(s, "references")
+		s.SkipPast("references")
 	} else if !s.Accept("references") {
 		return false
 	}
 	s.Next() // Skip the parent table.
 	if s.Accept("(") {
-		skipPast(s, ")")
+		s.SkipPast(")")
 	}
 	for {
 		switch {
