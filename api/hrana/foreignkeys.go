@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
@@ -143,8 +144,8 @@ func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([
 
 // mayChangeRows reports whether st may change the rows of an existing table.
 func mayChangeRows(st record.SQLStatement) bool {
-	c := syntax.ParseChange(string(st.SQL))
-	return c.Op != syntax.OpCreate && c.Op != syntax.OpRename && (c.Op != syntax.OpDrop || c.Type == "table")
+	c := sqlchange.Parse(string(st.SQL))
+	return c.Op != sqlchange.OpCreate && c.Op != sqlchange.OpRename && (c.Op != sqlchange.OpDrop || c.Type == "table")
 }
 
 // execAfter runs a pragma and statements as one record, outside a transaction. It returns the statements' results.

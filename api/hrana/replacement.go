@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -50,11 +50,11 @@ func (s *stream) meansCascade(drop *statement) bool {
 // noteWrites adds the copies, drops and renames among statements to the reminder, or only the copies if err is not nil. If it
 // fails, the reminder stays as it is. It continues even if ctx has ended, because that may be the cause of err.
 func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) {
-	var steps []syntax.Change
+	var steps []sqlchange.Change
 	for _, st := range group {
-		c := syntax.ParseChange(string(st.SQL))
-		isCopy := c.Sources != nil && (c.Op == syntax.OpInsert || c.Op == syntax.OpCreate && c.Type == "table")
-		if isCopy || err == nil && (st.drops != nil || c.Op == syntax.OpRename) {
+		c := sqlchange.Parse(string(st.SQL))
+		isCopy := c.Sources != nil && (c.Op == sqlchange.OpInsert || c.Op == sqlchange.OpCreate && c.Type == "table")
+		if isCopy || err == nil && (st.drops != nil || c.Op == sqlchange.OpRename) {
 			steps = append(steps, c)
 		}
 		if isCopy && err == nil {
@@ -78,13 +78,13 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 	for _, c := range steps {
 		target := hashName(c.Target.Object)
 		switch {
-		case c.Op == syntax.OpDrop:
+		case c.Op == sqlchange.OpDrop:
 			if r.Copies[target] == nil {
 				r.Tables = r.Tables.without(tableSet{target})
 			}
 			delete(r.Copies, target)
 			r.Used, r.Owner = r.Used || now.parents.has(target), 0
-		case c.Op == syntax.OpRename && r.FailedCopies[target] != 0:
+		case c.Op == sqlchange.OpRename && r.FailedCopies[target] != 0:
 			r.FailedCopies[hashName(c.Operand)] = r.FailedCopies[target]
 			delete(r.FailedCopies, target)
 		}

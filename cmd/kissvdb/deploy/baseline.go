@@ -9,7 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A Baseline describes the adoption of a database that another tool has migrated.
@@ -22,7 +22,7 @@ type Baseline struct {
 // a history, in which another tool has probably run them.
 func refuseMigrated(r *review, stored schema, pending []*migration) error {
 	for s := range allSteps(pending) {
-		if s.Op != syntax.OpCreate || s.Type != "table" || s.Target.Schema == tempSchema {
+		if s.Op != sqlchange.OpCreate || s.Type != "table" || s.Target.Schema == tempSchema {
 			continue
 		}
 		name := s.Target.Object

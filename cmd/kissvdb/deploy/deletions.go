@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A Deletion names a table from which a deployment has deleted rows. A rebuilt or renamed table counts as the same table.
@@ -83,7 +84,7 @@ func (o object) holdsRows() bool {
 }
 
 // module returns the module of a virtual table, or "" for an ordinary table.
-func (o object) module() string { return syntax.ParseChange(o.SQL).Operand }
+func (o object) module() string { return sqlchange.Parse(o.SQL).Operand }
 
 // directChanges returns how many new rows the statements have inserted into t, and how many rows they have deleted.
 func directChanges(t *table, ran []*migration) (inserted, deleted int64) {
@@ -92,9 +93,9 @@ func directChanges(t *table, ran []*migration) (inserted, deleted int64) {
 	for s := range allSteps(ran) {
 		switch {
 		case !slices.Contains(versions, s.table):
-		case s.Op == syntax.OpDelete:
+		case s.Op == sqlchange.OpDelete:
 			deleted += s.affected
-		case s.Op == syntax.OpInsert && !s.Overwrites && !s.restores && !takesCommands && s.routeFrom(t) == nil:
+		case s.Op == sqlchange.OpInsert && !s.Overwrites && !s.restores && !takesCommands && s.routeFrom(t) == nil:
 			inserted += s.affected
 		}
 	}
@@ -105,27 +106,27 @@ func directChanges(t *table, ran []*migration) (inserted, deleted int64) {
 // foreign keys and triggers. The other tables need not be counted while the deployment holds the write lock.
 func reachedTables(stored schema, migrations []*migration) map[string]bool {
 	affects := map[string][]string{}
-	link := func(c syntax.Change, sql string) {
+	link := func(c sqlchange.Change, sql string) {
 		for _, parent := range c.Parents {
 			affects[parent] = append(affects[parent], c.Target.Object)
 		}
 		switch {
-		case c.Op == syntax.OpRename:
+		case c.Op == sqlchange.OpRename:
 			affects[c.Operand] = append(affects[c.Operand], c.Target.Object)
 			affects[c.Target.Object] = append(affects[c.Target.Object], c.Operand)
-		case c.Op == syntax.OpCreate && c.Type == "trigger":
+		case c.Op == sqlchange.OpCreate && c.Type == "trigger":
 			for token := range syntax.Tokens(sql) {
 				affects[c.Operand] = append(affects[c.Operand], syntax.TokenName(token))
 			}
 		}
 	}
 	for _, o := range stored {
-		link(syntax.ParseChange(o.SQL), o.SQL)
+		link(sqlchange.Parse(o.SQL), o.SQL)
 	}
 	var queue []string
 	for s := range allSteps(migrations) {
 		link(s.Change, s.sql)
-		if s.dropsTable() || s.Op == syntax.OpInsert || s.Op == syntax.OpUpdate || s.Op == syntax.OpDelete {
+		if s.dropsTable() || s.Op == sqlchange.OpInsert || s.Op == sqlchange.OpUpdate || s.Op == sqlchange.OpDelete {
 			queue = append(queue, s.Target.Object)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // dependentCheck finds the triggers that rebuilds have lost, and the references that they have broken. It judges only
@@ -137,7 +138,7 @@ func (d *dependentCheck) refuseMissing(current schema, drop *step, name, remedy 
 // name. When SQLite renames a table, it changes all references, and writes the new name in double quotes.
 func (o object) refersTo(table string) bool {
 	if o.Type == "table" || o.Type == "index" {
-		return slices.Contains(syntax.ParseChange(o.SQL).Parents, table)
+		return slices.Contains(sqlchange.Parse(o.SQL).Parents, table)
 	}
 	return syntax.HasToken(o.SQL, sqlite3.QuoteIdentifier(table))
 }

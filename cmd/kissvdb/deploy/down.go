@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A down migration is SQL with which another tool undoes a migration. Some names and comments identify it beyond doubt,
@@ -72,8 +73,8 @@ func errAmbiguous(file, twin *source) error {
 // isDestructive reports whether a script removes, renames or overwrites anything.
 func isDestructive(script string) bool {
 	for _, sql := range syntax.Statements(script) {
-		s := step{Change: syntax.ParseChange(sql)}
-		if s.removesFromSchema() || s.Op == syntax.OpDelete || s.Op == syntax.OpUpdate || s.Overwrites {
+		s := step{Change: sqlchange.Parse(sql)}
+		if s.removesFromSchema() || s.Op == sqlchange.OpDelete || s.Op == sqlchange.OpUpdate || s.Overwrites {
 			return true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // With foreign keys on, DROP TABLE first deletes all rows, which runs the ON DELETE actions of other tables. A drop is
@@ -164,7 +165,7 @@ func detaches(drop *step, children []child) bool {
 	keepsRows := false
 	for _, c := range children {
 		losesKey := slices.ContainsFunc(drop.rest(), func(s *step) bool {
-			return s.table == c.table && s.Op == syntax.OpDropColumn && slices.Contains(c.columns, s.Operand)
+			return s.table == c.table && s.Op == sqlchange.OpDropColumn && slices.Contains(c.columns, s.Operand)
 		})
 		r := c.table.rebuild
 		goesAway := c.table.isDroppedBy(drop.in) && (r == nil || !slices.Contains(r.new.parents, drop.Target.Object))

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // keyCheck finds the violations of foreign keys that a transaction has added. An imported database may have had
@@ -84,7 +85,7 @@ func mayMiscount(stored schema, pending []*migration) bool {
 		if s.dropsTable() {
 			return true
 		}
-		changesRows := s.Op == syntax.OpInsert || s.Op == syntax.OpUpdate || s.Op == syntax.OpDelete
+		changesRows := s.Op == sqlchange.OpInsert || s.Op == sqlchange.OpUpdate || s.Op == sqlchange.OpDelete
 		defers = defers || s.defersKeys() || !changesRows && syntax.HasToken(s.sql, "DEFERRED")
 		writesRows = writesRows || changesRows
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // fullTextCheck finds the FTS5 tables with external content that a deployment breaks. SQLite does not adapt such a table
@@ -82,7 +83,7 @@ func (f *fullTextCheck) probesFor(ctx context.Context, m *migration) (probes []p
 		isView := current.has("view", content)
 		replaces := func(s *step) bool {
 			name := s.Target.Object
-			return (s.dropsTable() || s.Op == syntax.OpRename) && (name == content || isView && current.hasViewOf(name))
+			return (s.dropsTable() || s.Op == sqlchange.OpRename) && (name == content || isView && current.hasViewOf(name))
 		}
 		if slices.ContainsFunc(m.steps, replaces) {
 			probes = append(probes, probe{m: m, table: t, whole: true})

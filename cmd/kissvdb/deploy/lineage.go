@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 const (
@@ -30,7 +31,7 @@ type table struct {
 
 // A naming is the name that a table has from a step on.
 type naming struct {
-	syntax.Name
+	sqlchange.Name
 	since int
 }
 
@@ -44,16 +45,16 @@ type rebuild struct {
 }
 
 // nameAfter returns the name that t has once the step with the given index has run.
-func (t *table) nameAfter(index int) syntax.Name {
+func (t *table) nameAfter(index int) sqlchange.Name {
 	for _, n := range slices.Backward(t.names) {
 		if n.since <= index {
 			return n.Name
 		}
 	}
-	return syntax.Name{}
+	return sqlchange.Name{}
 }
 
-func (t *table) lastName() syntax.Name { return t.names[len(t.names)-1].Name }
+func (t *table) lastName() sqlchange.Name { return t.names[len(t.names)-1].Name }
 
 func (t *table) existsAfter(index int) bool {
 	return t.names[0].since <= index && (t.dropped == nil || t.dropped.index > index)
@@ -123,15 +124,15 @@ type lineage struct {
 	rebuilds []*rebuild
 	applied  int // the index of the last step that has run before this deployment
 
-	steps   int                    // the number of steps so far
-	current map[syntax.Name]*table // the tables that exist after these steps
-	vacant  map[syntax.Name]*step  // for each free name, the step that has taken it from a table
+	steps   int                       // the number of steps so far
+	current map[sqlchange.Name]*table // the tables that exist after these steps
+	vacant  map[sqlchange.Name]*step  // for each free name, the step that has taken it from a table
 }
 
 // trace numbers the steps of the migrations, and links them to their tables. stored is the schema of the database, to
 // which the applied migrations have led.
 func trace(applied []*migration, stored schema, pending []*migration) *lineage {
-	l := &lineage{current: map[syntax.Name]*table{}, vacant: map[syntax.Name]*step{}}
+	l := &lineage{current: map[sqlchange.Name]*table{}, vacant: map[sqlchange.Name]*step{}}
 	l.follow(applied)
 	l.applied = l.steps
 	l.reconcile(stored)
@@ -149,12 +150,12 @@ func (l *lineage) follow(migrations []*migration) {
 		for _, s := range m.steps {
 			l.steps++
 			s.index = l.steps
-			if s.Op != syntax.OpNone && s.Type != "index" && s.Type != "trigger" {
+			if s.Op != sqlchange.OpNone && s.Type != "index" && s.Type != "trigger" {
 				l.add(s)
 			}
 		}
 		m.end = l.steps
-		maps.DeleteFunc(l.current, func(name syntax.Name, _ *table) bool { return name.Schema == tempSchema })
+		maps.DeleteFunc(l.current, func(name sqlchange.Name, _ *table) bool { return name.Schema == tempSchema })
 	}
 }
 
@@ -167,7 +168,7 @@ func (l *lineage) add(s *step) {
 			s.reads = append(s.reads, source)
 		}
 	}
-	if s.Op == syntax.OpCreate {
+	if s.Op == sqlchange.OpCreate {
 		s.table = l.create(s)
 	} else {
 		s.table = l.resolve(s.Target)
@@ -179,35 +180,35 @@ func (l *lineage) add(s *step) {
 	s.reads = slices.DeleteFunc(s.reads, func(source *table) bool { return source == t })
 	t.parents = append(t.parents, s.Parents...)
 	switch s.Op {
-	case syntax.OpCreate, syntax.OpInsert:
-		t.seeded = t.seeded || s.Op == syntax.OpInsert && len(s.reads) == 0
+	case sqlchange.OpCreate, sqlchange.OpInsert:
+		t.seeded = t.seeded || s.Op == sqlchange.OpInsert && len(s.reads) == 0
 		if len(s.reads) > 0 && (!selectsNothing.MatchString(s.sql) || syntax.HasToken(s.sql, "UNION")) {
 			t.fills = append(t.fills, s)
 		}
-	case syntax.OpUpdate:
+	case sqlchange.OpUpdate:
 		t.updates = append(t.updates, s)
-	case syntax.OpRename:
+	case sqlchange.OpRename:
 		l.vacate(s)
-		l.name(t, syntax.Name{Schema: t.lastName().Schema, Object: s.Operand}, s)
-	case syntax.OpDrop:
+		l.name(t, sqlchange.Name{Schema: t.lastName().Schema, Object: s.Operand}, s)
+	case sqlchange.OpDrop:
 		l.vacate(s)
 		t.dropped = s
 	}
 }
 
 // resolve returns the table that a name stands for. As in SQLite, a temporary table hides a table of the same name.
-func (l *lineage) resolve(name syntax.Name) *table {
+func (l *lineage) resolve(name sqlchange.Name) *table {
 	if name.Schema != "" {
 		return l.current[name]
 	}
-	if t := l.current[syntax.Name{Schema: tempSchema, Object: name.Object}]; t != nil {
+	if t := l.current[sqlchange.Name{Schema: tempSchema, Object: name.Object}]; t != nil {
 		return t
 	}
 	return l.current[inMain(name.Object)]
 }
 
-func inMain(name string) syntax.Name {
-	return syntax.Name{Schema: mainSchema, Object: syntax.FoldName(name)}
+func inMain(name string) sqlchange.Name {
+	return sqlchange.Name{Schema: mainSchema, Object: syntax.FoldName(name)}
 }
 
 // create returns the table that s creates, or nil if the name is taken.
@@ -232,7 +233,7 @@ func (l *lineage) vacate(s *step) {
 }
 
 // name gives a name to t. If another table has had that name, the two are candidates for a rebuild.
-func (l *lineage) name(t *table, name syntax.Name, s *step) {
+func (l *lineage) name(t *table, name sqlchange.Name, s *step) {
 	t.names = append(t.names, naming{name, s.index})
 	l.current[name] = t
 	if vacated := l.vacant[name]; vacated != nil && vacated.table != t && name.Schema == mainSchema {
@@ -255,9 +256,9 @@ func (l *lineage) reconcile(stored schema) {
 			l.current[name] = t
 		}
 		t.stored = &o
-		t.parents = syntax.ParseChange(o.SQL).Parents
+		t.parents = sqlchange.Parse(o.SQL).Parents
 	}
-	maps.DeleteFunc(l.current, func(_ syntax.Name, t *table) bool { return t.stored == nil })
+	maps.DeleteFunc(l.current, func(_ sqlchange.Name, t *table) bool { return t.stored == nil })
 }
 
 // confirm records a candidate as a rebuild if the new table gets the rows of the old table.

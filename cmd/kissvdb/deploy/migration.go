@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A migration is a parsed file.
@@ -22,9 +23,9 @@ type migration struct {
 type step struct {
 	statement
 	syntax.Class
-	syntax.Change // zero if a later statement rolls the step back
-	in            *migration
-	enforced      bool // true if the pragmas of the file leave foreign keys on after the step
+	sqlchange.Change // zero if a later statement rolls the step back
+	in               *migration
+	enforced         bool // true if the pragmas of the file leave foreign keys on after the step
 
 	// These fields are set by trace.
 	index int      // the position among the steps of all migrations, counted from 1
@@ -44,11 +45,11 @@ func (s *step) usesSavepoint() bool {
 	return s.Verb == syntax.VerbSavepoint || s.Verb == syntax.VerbRelease || s.Verb == syntax.VerbRollbackTo
 }
 
-func (s *step) dropsTable() bool { return s.Op == syntax.OpDrop && s.Type == "table" }
+func (s *step) dropsTable() bool { return s.Op == sqlchange.OpDrop && s.Type == "table" }
 
 // removesFromSchema reports whether s drops or renames an object or a column.
 func (s *step) removesFromSchema() bool {
-	return s.Op == syntax.OpDrop || s.Op == syntax.OpRename || s.Op == syntax.OpDropColumn || s.Op == syntax.OpAlter
+	return s.Op == sqlchange.OpDrop || s.Op == sqlchange.OpRename || s.Op == sqlchange.OpDropColumn || s.Op == sqlchange.OpAlter
 }
 
 // rest returns the steps that follow s in its file.
@@ -71,7 +72,7 @@ func allSteps(migrations []*migration) iter.Seq[*step] {
 // mayContinueRebuild reports whether the effect of m can depend on what earlier migrations have done.
 func (m *migration) mayContinueRebuild() bool {
 	return m.has(func(s *step) bool {
-		return s.dropsTable() || s.Op == syntax.OpRename || s.Op == syntax.OpInsert && len(s.Sources) > 0
+		return s.dropsTable() || s.Op == sqlchange.OpRename || s.Op == sqlchange.OpInsert && len(s.Sources) > 0
 	})
 }
 
@@ -80,7 +81,7 @@ func (m *migration) add(s statement, class syntax.Class) {
 	if class.Verb == syntax.VerbSetForeignKeys {
 		enforced = class.On
 	}
-	m.steps = append(m.steps, &step{statement: s, Class: class, Change: syntax.ParseChange(s.sql), in: m, enforced: enforced})
+	m.steps = append(m.steps, &step{statement: s, Class: class, Change: sqlchange.Parse(s.sql), in: m, enforced: enforced})
 }
 
 // skimMigration parses a file that has run, only as far as trace needs it.
@@ -176,7 +177,7 @@ func (m *migration) forgetRolledBack() {
 			open = open[:depth]
 		default:
 			for _, undone := range m.steps[open[depth]:i] {
-				undone.Change = syntax.Change{}
+				undone.Change = sqlchange.Change{}
 			}
 			open = open[:depth+1]
 		}

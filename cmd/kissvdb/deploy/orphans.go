@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // violatesKey reports whether SQLite has refused a statement because of a foreign key. Its message names neither the
@@ -62,7 +63,7 @@ func (e *keyError) findViolation(ctx context.Context, tx *client.SQLTx) (*violat
 		return added, nil
 	}
 	// SQLite also refuses to write the key of an existing orphan again.
-	target := syntax.ParseChange(e.refused.sql).Target.Object
+	target := sqlchange.Parse(e.refused.sql).Target.Object
 	if i := slices.IndexFunc(after.violations, func(v violation) bool { return syntax.FoldName(v.Table) == target }); i >= 0 {
 		return &after.violations[i], nil
 	}

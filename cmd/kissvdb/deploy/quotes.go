@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // Most builds of SQLite take a double-quoted name for a string if no column has that name. The nodes refuse the first
@@ -98,7 +99,7 @@ func (f *quoteFinder) find(sql string) (found []string) {
 	f.logged = nil
 	if shapesSchema(sql) {
 		_ = f.db.Exec(sql)
-		if kind := syntax.ParseChange(sql).Type; f.logged != nil || kind == "view" || kind == "trigger" {
+		if kind := sqlchange.Parse(sql).Type; f.logged != nil || kind == "view" || kind == "trigger" {
 			_ = f.db.Exec(resolveSchema)
 		}
 	} else if compiled, _, err := f.db.Prepare(sql); err == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A refill is a child, together with the steps after a drop that may bring its rows back.
@@ -41,7 +42,7 @@ func (g *migrator) findRefill(ctx context.Context, drop *step, c child, now int)
 		if f.route != nil && s.in != f.last().in {
 			break
 		}
-		mayRestore := s.Op == syntax.OpInsert || s.Op == syntax.OpUpdate && !c.cascades
+		mayRestore := s.Op == sqlchange.OpInsert || s.Op == sqlchange.OpUpdate && !c.cascades
 		if s.index < drop.index || !mayRestore || !isVersion(s.table) || slices.ContainsFunc(s.reads, isVersion) {
 			continue
 		}
@@ -122,7 +123,7 @@ func (f refill) last() *step {
 // parenthesis for each row.
 func (f refill) couldRestore(rows int64) bool {
 	for _, s := range f.writes {
-		if s.Op != syntax.OpInsert || syntax.HasToken(s.sql, "SELECT") {
+		if s.Op != sqlchange.OpInsert || syntax.HasToken(s.sql, "SELECT") {
 			return true
 		}
 		rows -= int64(strings.Count(s.sql, "("))

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // Some migrations expect a rebuild to empty the child tables, and insert their rows again. Protecting such a drop would
@@ -285,7 +285,7 @@ func (g *migrator) expectSameCount(ctx context.Context, k guard, f refill, last 
 // nothing tells a deleted row from a row that has been updated since the backup.
 func (g *migrator) suspectCondition(ctx context.Context, k guard, f refill) (string, error) {
 	const none, all = "0", "1"
-	inserts := slices.ContainsFunc(f.writes, func(s *step) bool { return s.Op == syntax.OpInsert })
+	inserts := slices.ContainsFunc(f.writes, func(s *step) bool { return s.Op == sqlchange.OpInsert })
 	if f.route == nil || k.late && !inserts {
 		return none, nil
 	}

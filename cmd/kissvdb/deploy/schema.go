@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // selectSchema omits the objects that SQLite creates for itself.
@@ -28,9 +29,9 @@ func (s schema) has(kind, name string) bool {
 
 // hasViewOf reports whether a view reads the table with the given folded name.
 func (s schema) hasViewOf(table string) bool {
-	isTable := func(source syntax.Name) bool { return source.Object == table }
+	isTable := func(source sqlchange.Name) bool { return source.Object == table }
 	return slices.ContainsFunc(s, func(o object) bool {
-		return o.Type == "view" && slices.ContainsFunc(syntax.ParseChange(o.SQL).Sources, isTable)
+		return o.Type == "view" && slices.ContainsFunc(sqlchange.Parse(o.SQL).Sources, isTable)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A migration may convert the values that it takes from a backup, and may discard a column. Each other value of a
@@ -36,7 +37,7 @@ func (f refill) insertsByKey() bool {
 	return len(key) > 0 && !slices.ContainsFunc(f.routes, func(route []*step) bool {
 		write := route[len(route)-1]
 		omits := func(c column) bool { return !f.carries(route, c.Name) }
-		return write.Overwrites || write.table != f.table || write.Op == syntax.OpInsert && slices.ContainsFunc(key, omits)
+		return write.Overwrites || write.table != f.table || write.Op == sqlchange.OpInsert && slices.ContainsFunc(key, omits)
 	})
 }
 
@@ -45,7 +46,7 @@ func (f refill) insertsByKey() bool {
 // because the drop has left them alone, and only a trigger such as one that sets a timestamp can change them.
 func (f refill) carries(route []*step, name string) bool {
 	write := route[len(route)-1]
-	if write.Op == syntax.OpUpdate {
+	if write.Op == sqlchange.OpUpdate {
 		key := f.key()
 		byKey := len(key) > 0 && !slices.ContainsFunc(key, func(c column) bool { return !write.selects(c.Name) })
 		return write.selects(name) || byKey && !slices.Contains(f.columns, syntax.FoldName(name))
@@ -74,10 +75,10 @@ func (f refill) discards(pending []*migration, now int, name string) bool {
 		changes, route := s.table == f.table, s.routeFrom(f.table)
 		readsBackup := route != nil && route[0].index <= now && route[0].Type != "view"
 		switch {
-		case changes && (s.dropsTable() || s.Op == syntax.OpDropColumn && s.Operand == name):
+		case changes && (s.dropsTable() || s.Op == sqlchange.OpDropColumn && s.Operand == name):
 			return true
 		case !s.names(name) && !s.selects(name):
-		case changes && s.Op == syntax.OpUpdate && readsBackup && route[0].selects(name):
+		case changes && s.Op == sqlchange.OpUpdate && readsBackup && route[0].selects(name):
 			return true
 		case changes || route != nil && !readsBackup:
 			return false
@@ -88,7 +89,7 @@ func (f refill) discards(pending []*migration, now int, name string) bool {
 
 // selects reports whether the query in s names a column before its condition, or has a * that stands for all columns.
 func (s *step) selects(column string) bool {
-	inQuery := s.Op == syntax.OpUpdate
+	inQuery := s.Op == sqlchange.OpUpdate
 	previous, depth := "", 0
 	for token := range syntax.Tokens(s.sql) {
 		word := syntax.TokenName(token)
@@ -98,7 +99,7 @@ func (s *step) selects(column string) bool {
 		case ")":
 			depth--
 		}
-		if depth == 0 && s.Op != syntax.OpUpdate && strings.EqualFold(token, "WHERE") {
+		if depth == 0 && s.Op != sqlchange.OpUpdate && strings.EqualFold(token, "WHERE") {
 			return false
 		}
 		isStar := token == "*" && slices.Contains([]string{"select", "distinct", ",", "."}, previous)

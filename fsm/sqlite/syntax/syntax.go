@@ -8,7 +8,6 @@
 //	position.go   the offsets of statements and comments
 //	classify.go   the kind of a statement
 //	inspect.go    the tables and functions that a statement names
-//	schema.go     what a statement does to the schema or to a table
 //	shape.go      a statement without its values
 //	params.go     named parameters
 //	plan.go       transaction control and pragmas within one request

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // A virtualTable is the parsed definition of a virtual table. It is the zero value for any other object.
@@ -33,7 +34,7 @@ func ParseVirtual(sql string) (v virtualTable) {
 	if !IsVirtual(sql) {
 		return v
 	}
-	v.module = syntax.ParseChange(sql).Operand
+	v.module = sqlchange.Parse(sql).Operand
 	if !v.isFullText() {
 		return v
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // cascades follows the schema through a script, to find a statement that relies on foreign keys being off to prevent an
@@ -40,13 +41,13 @@ func (c *cascades) unenforced() int {
 }
 
 // follow takes note of a statement with the given change and effects.
-func (c *cascades) follow(r row.Row, change syntax.Change, e effects, keysOff bool) {
+func (c *cascades) follow(r row.Row, change sqlchange.Change, e effects, keysOff bool) {
 	if c.suspect > 0 {
 		return
 	}
 	table := change.Target.Object
 	switch {
-	case change.Op == syntax.OpDrop && e.drops && !c.ambiguous:
+	case change.Op == sqlchange.OpDrop && e.drops && !c.ambiguous:
 		delete(c.parents, table)
 		delete(c.triggered, table)
 		delete(c.damaged, table)
@@ -62,9 +63,9 @@ func (c *cascades) follow(r row.Row, change syntax.Change, e effects, keysOff bo
 }
 
 // define adds the foreign keys, constraints and triggers of a statement to the schema.
-func (c *cascades) define(sql string, change syntax.Change, e effects) {
+func (c *cascades) define(sql string, change sqlchange.Change, e effects) {
 	table := change.Target.Object
-	c.ambiguous = c.ambiguous || change.Op == syntax.OpRename || change.Target.Schema == "temp"
+	c.ambiguous = c.ambiguous || change.Op == sqlchange.OpRename || change.Target.Schema == "temp"
 	for _, parent := range change.Parents {
 		c.referred[parent] = true
 	}
@@ -75,7 +76,7 @@ func (c *cascades) define(sql string, change syntax.Change, e effects) {
 		c.onWrite = true
 		c.indirect[table] = true
 	}
-	if change.Op != syntax.OpCreate || change.Type != "trigger" {
+	if change.Op != sqlchange.OpCreate || change.Type != "trigger" {
 		return
 	}
 	c.triggered[change.Operand] = true

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqlchange"
 )
 
 // effects describes how a statement, or an object of the schema, can remove rows.
@@ -87,7 +88,7 @@ func (l *Loader) survey(ctx context.Context) (*survey, error) {
 	for _, obj := range objects {
 		e := effectsOf(obj.SQL)
 		s.onDelete = s.onDelete || e.onDelete
-		s.cascades.define(obj.SQL, syntax.ParseChange(obj.SQL), e)
+		s.cascades.define(obj.SQL, sqlchange.Parse(obj.SQL), e)
 	}
 	for in := s.open(l.Input); ctx.Err() == nil; {
 		r, err := in.Next()
@@ -109,12 +110,12 @@ func (s *survey) open(src *formats.Input) *session {
 
 func (s *survey) add(r row.Row, keysOff bool) {
 	e := effectsOf(r.Statement.SQL)
-	change := syntax.ParseChange(r.Statement.SQL)
+	change := sqlchange.Parse(r.Statement.SQL)
 	if e.deletes {
 		s.deletesParents = s.deletesParents || s.cascades.reachesParent(change.Target.Object)
 		s.deletesCopied = s.deletesCopied || s.copies
 	}
-	s.copies = s.copies || !e.deletes && change.Sources != nil || change.Op == syntax.OpRename
+	s.copies = s.copies || !e.deletes && change.Sources != nil || change.Op == sqlchange.OpRename
 	s.cascades.follow(r, change, e, keysOff)
 	s.onDelete = s.onDelete || e.onDelete
 	s.statements++

@@ -1,4 +1,4 @@
-package syntax
+package sqlchange
 
 import (
 	"reflect"
@@ -30,21 +30,21 @@ func changeSamples() map[string]Change {
 	}
 }
 
-func TestParseChange(t *testing.T) {
+func TestParse(t *testing.T) {
 	for sql, want := range changeSamples() {
-		if got := ParseChange(sql); !reflect.DeepEqual(got, want) {
+		if got := Parse(sql); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", sql, got, want)
 		}
 	}
 }
 
-// FuzzParseChange checks that a comment does not affect the description of a statement.
-func FuzzParseChange(f *testing.F) {
+// FuzzParse checks that a comment does not affect the description of a statement.
+func FuzzParse(f *testing.F) {
 	for sql := range changeSamples() {
 		f.Add(sql)
 	}
 	f.Fuzz(func(t *testing.T, sql string) {
-		plain, commented := ParseChange(" "+sql), ParseChange("/* DELETE FROM x */"+sql)
+		plain, commented := Parse(" "+sql), Parse("/* DELETE FROM x */"+sql)
 		if !reflect.DeepEqual(plain, commented) {
 			t.Errorf("got %+v without the comment, and %+v with it", plain, commented)
 		}

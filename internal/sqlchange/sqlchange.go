@@ -1,6 +1,12 @@
-package syntax
+// Package sqlchange tells from the text of an SQL statement what it does to the schema or to a table. It serves the
+// code that follows migrations and imports. Apply does not use it, so its results may change between releases.
+package sqlchange
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
 
 // An Op is what a statement does to the object that it names.
 type Op uint8
@@ -19,7 +25,7 @@ const (
 	OpDelete
 )
 
-// A Name identifies an object of the schema. Its parts are unquoted and folded with FoldName.
+// A Name identifies an object of the schema. Its parts are unquoted and folded with syntax.FoldName.
 type Name struct {
 	Schema string // empty if the statement does not specify it
 	Object string
@@ -41,14 +47,14 @@ type Change struct {
 	Overwrites bool
 }
 
-// ParseChange describes a statement, judging by its text alone. It does not validate the statement.
-func ParseChange(sql string) Change {
-	s := NewScanner(sql)
+// Parse describes a statement, judging by its text alone. It does not validate the statement.
+func Parse(sql string) Change {
+	s := syntax.NewScanner(sql)
 	var c Change
 	if s.Accept("WITH") {
 		skipCommonTables(&s)
 	}
-	switch FoldName(s.Next()) {
+	switch syntax.FoldName(s.Next()) {
 	case "create":
 		c = parseCreate(&s)
 	case "drop":
@@ -75,7 +81,7 @@ func ParseChange(sql string) Change {
 }
 
 // skipCommonTables advances to the verb of the write that follows WITH, or else to the end of the text.
-func skipCommonTables(s *Scanner) {
+func skipCommonTables(s *syntax.Scanner) {
 	for token := s.Next(); token != ""; token = s.Next() {
 		ahead := *s
 		if token == ")" && (ahead.Accept("INSERT") || ahead.Accept("REPLACE", "INTO") || ahead.Accept("UPDATE") || ahead.Accept("DELETE")) {
@@ -85,7 +91,7 @@ func skipCommonTables(s *Scanner) {
 }
 
 // parseCreate parses the text after CREATE.
-func parseCreate(s *Scanner) Change {
+func parseCreate(s *syntax.Scanner) Change {
 	c := Change{Op: OpCreate}
 	temporary := s.Accept("TEMP") || s.Accept("TEMPORARY")
 	_ = s.Accept("UNIQUE") || s.Accept("VIRTUAL")
@@ -106,7 +112,7 @@ func parseCreate(s *Scanner) Change {
 }
 
 // parseAlter parses the text after ALTER.
-func parseAlter(s *Scanner) Change {
+func parseAlter(s *syntax.Scanner) Change {
 	c := Change{Op: OpAlter}
 	c.Type = s.Name()
 	c.Target = qualifiedName(s)
@@ -124,7 +130,7 @@ func parseAlter(s *Scanner) Change {
 }
 
 // parseWrite parses the text after the verb of a statement that changes rows.
-func parseWrite(s *Scanner, op Op) Change {
+func parseWrite(s *syntax.Scanner, op Op) Change {
 	c := Change{Op: op}
 	if s.Accept("OR") {
 		resolution := s.Name()
@@ -135,7 +141,7 @@ func parseWrite(s *Scanner, op Op) Change {
 	return c
 }
 
-func qualifiedName(s *Scanner) (n Name) {
+func qualifiedName(s *syntax.Scanner) (n Name) {
 	n.Object = s.Name()
 	if s.Accept(".") {
 		n.Schema = n.Object
@@ -146,11 +152,11 @@ func qualifiedName(s *Scanner) (n Name) {
 
 // addClauses sets the fields that depend on clauses anywhere in the statement.
 func (c *Change) addClauses(sql string) {
-	s := NewScanner(sql)
+	s := syntax.NewScanner(sql)
 	inFrom := []bool{false} // for each open parenthesis, whether the scanner is within a FROM clause
 	for token := s.Next(); token != ""; token = s.Next() {
 		ahead, depth := s, len(inFrom)-1
-		word := FoldName(token)
+		word := syntax.FoldName(token)
 		switch word {
 		case "references":
 			c.Parents = append(c.Parents, qualifiedName(&ahead).Object)
