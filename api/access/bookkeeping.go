@@ -2,7 +2,7 @@ package access
 
 import "regexp"
 
-// bookkeeping matches the names in node/embedding/layout.go and api/hrana/reminder.go.
+// bookkeeping matches the names in node/embedding/layout.go and api/hrana/storedpragma.go.
 var bookkeeping = regexp.MustCompile(`^` + regexp.QuoteMeta(ReservedPrefix) +
 	`(embed\.lease$|embed:[0-9a-f]{16}$|[0-9a-f]{16}\.\d+(:|$)|libsql:(key|[0-9a-f]{32})$)`)
 

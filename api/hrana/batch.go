@@ -172,7 +172,7 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 		case !refused || len(group) == 1 || f.HasOperation && f.Operation == 0:
 			return err
 		// Only a drop that runs alone may leave children without their parent until a later statement replaces it.
-		case b.s.Tx.ID == "" && b.s.memory.current != nil && f.SQLiteCode == violation && endsWithinRebuild(group):
+		case b.s.Tx.ID == "" && b.s.pragma.current != nil && f.SQLiteCode == violation && endsWithinRebuild(group):
 			b.groupFrom = i + len(group)
 		// Do not retry these writes in smaller groups. Outside a transaction, each group is committed
 		// separately, and foreign keys are checked at each commit even with PRAGMA foreign_keys=OFF. A smaller
@@ -231,7 +231,7 @@ func (b *batchRun) gather(
 		if st.Verb != syntax.VerbWrite {
 			return group, st, nil
 		}
-		dropsRunAlone := b.s.memory.current != nil && !b.s.keysAreOff() // See execProtected.
+		dropsRunAlone := b.s.pragma.current != nil && !b.s.keysAreOff() // See execProtected.
 		if last := group[len(group)-1]; dropsRunAlone && last != nil && (last.drops != nil || st.drops != nil) {
 			break
 		}

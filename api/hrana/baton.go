@@ -46,7 +46,7 @@ const (
 	hasCopied                     // The stream has filled a table from a query.
 )
 
-// id returns the number by which a reminder knows the stream, or 0 if the stream has none.
+// id returns the number by which a stored pragma knows the stream, or 0 if the stream has none.
 func (st *state) id() uint32 { return uint32(st.Requests >> 32) }
 
 // transaction describes the transaction that is open from the client's point of view.

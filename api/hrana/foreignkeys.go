@@ -16,7 +16,7 @@ import (
 )
 
 // PRAGMA foreign_keys=OFF affects all writes of its own stream or transaction. On the other streams of its credential,
-// it affects only DROP TABLE; see reminder, and docs/decisions/0061-libsql-rebuilds.md.
+// it affects only DROP TABLE; see storedPragma, and docs/decisions/0061-libsql-rebuilds.md.
 
 var (
 	foreignKeysOn        = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=ON")}
@@ -27,9 +27,9 @@ var (
 // violation is the code of a write that would leave rows without their parent.
 const violation = "SQLITE_CONSTRAINT_FOREIGNKEY"
 
-// maxReminderWait limits the wait for the reminder if a statement's result does not depend on it. For example,
+// maxPragmaWait limits the wait for the stored pragma if a statement's result does not depend on it. For example,
 // PRAGMA foreign_keys=ON also succeeds without a quorum.
-const maxReminderWait = time.Second
+const maxPragmaWait = time.Second
 
 // keysAreOff reports whether the stream or its transaction has turned foreign keys off.
 func (st *state) keysAreOff() bool { return st.ForeignKeysOff || st.Tx.ForeignKeysOff }
@@ -74,7 +74,7 @@ func (s *stream) switchKeys(ctx context.Context, pragma record.SQLStatement, on 
 }
 
 func (s *stream) remember(ctx context.Context) error {
-	if err := s.memory.load(ctx, &s.db); err != nil {
+	if err := s.pragma.load(ctx, &s.db); err != nil {
 		return err
 	}
 	now, err := s.db.schema(ctx, s.Tx.ID)
@@ -84,30 +84,30 @@ func (s *stream) remember(ctx context.Context) error {
 	if !s.endsWithClose && s.id() == 0 {
 		s.Requests |= (1 + rand.Uint64N(1<<31-1)) << 32
 	}
-	s.memory.turnOff(now, s.id(), s.Tx.ID != "")
+	s.pragma.turnOff(now, s.id(), s.Tx.ID != "")
 	return nil
 }
 
 func (s *stream) forget(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxReminderWait)
+	ctx, cancel := context.WithTimeout(ctx, maxPragmaWait)
 	defer cancel()
-	if s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
+	if s.pragma.load(ctx, &s.db) != nil || s.pragma.current == nil {
 		return
 	}
-	awaitsDrop := len(s.memory.current.Copies) > 0 && s.Requests&isIdle == 0
+	awaitsDrop := len(s.pragma.current.Copies) > 0 && s.Requests&isIdle == 0
 	if awaitsDrop { // The copy may have been rolled back, or dropped by other means.
 		now, err := s.db.schema(ctx, s.Tx.ID)
-		awaitsDrop = err != nil || s.memory.edit().awaitsDrop(now)
+		awaitsDrop = err != nil || s.pragma.edit().awaitsDrop(now)
 	}
-	s.memory.turnOn(s.id(), s.Tx.ID != "", awaitsDrop, s.Requests&isIdle != 0)
+	s.pragma.turnOn(s.id(), s.Tx.ID != "", awaitsDrop, s.Requests&isIdle != 0)
 	s.Requests &^= isIdle
 }
 
-// saveReminder is called at the end of a request. If it cannot store a pragma, the whole request must fail, because a
+// savePragma is called at the end of a request. If it cannot store a pragma, the whole request must fail, because a
 // client that took its pragma for accepted would go on to drop tables.
-func (s *stream) saveReminder(ctx context.Context) error {
-	err := s.memory.save(ctx, &s.db)
-	if err == nil || !s.memory.fresh {
+func (s *stream) savePragma(ctx context.Context) error {
+	err := s.pragma.save(ctx, &s.db)
+	if err == nil || !s.pragma.sentOff {
 		return nil
 	}
 	s.close(ctx)
@@ -159,11 +159,11 @@ func (s *stream) execAfter(
 	return results[1:], nil
 }
 
-// execProtected is like exec, but applies the credential's reminder to the drops in group. Unless foreign keys are off,
-// such a drop needs another setting than the statements around it, and must be the only statement.
+// execProtected is like exec, but applies the credential's stored pragma to the drops in group. Unless foreign keys are
+// off, such a drop needs another setting than the statements around it, and must be the only statement.
 func (s *stream) execProtected(ctx context.Context, group []*statement) ([]record.SQLResult, error) {
 	switch first := group[0]; {
-	case first.drops == nil || s.memory.current == nil || len(group) > 1 || s.meansCascade(first):
+	case first.drops == nil || s.pragma.current == nil || len(group) > 1 || s.meansCascade(first):
 	case s.Tx.ID == "":
 		return s.dropAndCommit(ctx, first)
 	case !s.keysAreOff():

@@ -56,12 +56,12 @@ func (c *conn) apart(script string) {
 
 func (c *conn) wantRemembered(want bool) {
 	c.t.Helper()
-	item, _, err := c.Keys.Get(c.t.Context(), string(c.reminderKey()), node.Read{})
+	item, _, err := c.Keys.Get(c.t.Context(), string(c.pragmaKey()), node.Read{})
 	if (err == nil) != want {
-		c.t.Fatalf("the reminder should exist: %v; reading it gives the error %v", want, err)
+		c.t.Fatalf("the stored pragma should exist: %v; reading it gives the error %v", want, err)
 	}
 	if want && time.Until(time.UnixMilli(int64(item.ExpiresAt))).Round(10*time.Minute) != time.Hour {
-		c.t.Errorf("the reminder expires at %d", item.ExpiresAt)
+		c.t.Errorf("the stored pragma expires at %d", item.ExpiresAt)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestConcurrentPragmasHaveNoOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.apart(off)
-	if err := other.saveReminder(t.Context()); err != nil {
+	if err := other.savePragma(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.baton = other.suspend(t.Context()).Baton
@@ -317,7 +317,7 @@ func TestPragmaThatIsNotRemembered(t *testing.T) {
 	}
 }
 
-// TestOnWaitsForCopiedTable checks which ON ends the reminder.
+// TestOnWaitsForCopiedTable checks which ON ends the stored pragma.
 func TestOnWaitsForCopiedTable(t *testing.T) {
 	shared := connect(t)
 	for name, test := range map[string]struct {
@@ -367,22 +367,22 @@ func TestEmptyPairChangesNothing(t *testing.T) {
 	}
 	t.Run("expiry", func(t *testing.T) {
 		c := shared.family(t, "CASCADE")
-		put := record.StatePut{Key: c.reminderKey(), Value: []byte("{}"), TTL: record.Some(600_000)}
+		put := record.StatePut{Key: c.pragmaKey(), Value: []byte("{}"), TTL: record.Some(600_000)}
 		if _, err := c.Keys.Put(t.Context(), put, nil); err != nil {
 			t.Fatal(err)
 		}
 		c.must(off, on)
-		item, _, err := c.Keys.Get(t.Context(), string(c.reminderKey()), node.Read{})
+		item, _, err := c.Keys.Get(t.Context(), string(c.pragmaKey()), node.Read{})
 		if life := time.Until(time.UnixMilli(int64(item.ExpiresAt))); err != nil || life > 11*time.Minute {
-			t.Errorf("the reminder lives for %v, and the error is %v", life, err)
+			t.Errorf("the stored pragma lives for %v, and the error is %v", life, err)
 		}
 	})
 }
 
-// TestPragmaOutlivesConcurrentEmptyPair renews a reminder while another request restores it with its earlier expiry.
+// TestPragmaOutlivesConcurrentEmptyPair renews a stored pragma while another request restores it with its earlier expiry.
 func TestPragmaOutlivesConcurrentEmptyPair(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")
-	put := record.StatePut{Key: c.reminderKey(), Value: []byte("{}"), TTL: record.Some(600_000)}
+	put := record.StatePut{Key: c.pragmaKey(), Value: []byte("{}"), TTL: record.Some(600_000)}
 	if _, err := c.Keys.Put(t.Context(), put, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +390,7 @@ func TestPragmaOutlivesConcurrentEmptyPair(t *testing.T) {
 	other, _ := c.resume(*c.baton, nil)
 	other.forget(t.Context())
 	c.apart(off)
-	if err := other.saveReminder(t.Context()); err != nil {
+	if err := other.savePragma(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.wantRemembered(true)
@@ -430,7 +430,7 @@ func TestDropThatMeansCascade(t *testing.T) {
 	}
 }
 
-// TestConcurrentRequestsKeepCopy lets a migration copy a table while another program's request holds the reminder.
+// TestConcurrentRequestsKeepCopy lets a migration copy a table while another program's request holds the stored pragma.
 func TestConcurrentRequestsKeepCopy(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")
 	c.apart(off + notes)
@@ -439,14 +439,14 @@ func TestConcurrentRequestsKeepCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.apart(create)
-	if err := other.saveReminder(t.Context()); err != nil {
+	if err := other.savePragma(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.apart("DROP TABLE old; CREATE TABLE last (a);" + drop + rename)
 	c.want(children, "1")
 }
 
-// TestPragmaOutlivesConcurrentOn ends a reminder while a request with the pragma holds it.
+// TestPragmaOutlivesConcurrentOn ends a stored pragma while a request with the pragma holds it.
 func TestPragmaOutlivesConcurrentOn(t *testing.T) {
 	c := connect(t).family(t, "CASCADE")
 	c.apart(off + rebuild)
@@ -455,7 +455,7 @@ func TestPragmaOutlivesConcurrentOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.apart(on)
-	if err := other.saveReminder(t.Context()); err != nil {
+	if err := other.savePragma(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.wantRemembered(true)

@@ -4,18 +4,18 @@
 // requests. Nodes do not store streams. The state of a stream is encoded in the baton, a string
 // that each response gives to the client for its next request. Open transactions are replicated.
 //
-//	hrana.go        pipelines and cursors
-//	request.go      request types and their limits
-//	response.go     response types
-//	baton.go        the state of a stream
-//	batch.go        conditions, and several writes in one record
-//	stream.go       statements and transactions
-//	counters.go     when a statement may call last_insert_rowid() and changes()
-//	foreignkeys.go  PRAGMA foreign_keys, and its effect on writes and drops
-//	reminder.go     how the cluster remembers that pragma for other streams
-//	replacement.go  whether a table that is dropped has a replacement
-//	schema.go       the tables of the database, and which of them are parents
-//	database.go     the calls of node.SQL, and their retries
+//	hrana.go         pipelines and cursors
+//	request.go       request types and their limits
+//	response.go      response types
+//	baton.go         the state of a stream
+//	batch.go         conditions, and several writes in one record
+//	stream.go        statements and transactions
+//	counters.go      when a statement may call last_insert_rowid() and changes()
+//	foreignkeys.go   PRAGMA foreign_keys, and its effect on writes and drops
+//	storedpragma.go  how the cluster remembers that pragma for other streams
+//	replacement.go   whether a table that is dropped has a replacement
+//	schema.go        the tables of the database, and which of them are parents
+//	database.go      the calls of node.SQL, and their retries
 package hrana
 
 import (
@@ -38,7 +38,7 @@ import (
 // database.
 type Client struct {
 	DB *node.SQL
-	// Keys stores the reminders of PRAGMA foreign_keys=OFF. The sender needs no permission for them.
+	// Keys stores the stored pragmas of PRAGMA foreign_keys=OFF. The sender needs no permission for them.
 	Keys *node.State
 	// Principal identifies the client as the owner of the transactions that it begins.
 	Principal []byte
@@ -96,7 +96,7 @@ func (c Client) Pipeline(ctx context.Context, body []byte) (*Response, error) {
 			results[i] = streamResult{Type: "ok", Response: res}
 		}
 	}
-	if err := s.saveReminder(ctx); err != nil {
+	if err := s.savePragma(ctx); err != nil {
 		return nil, err
 	}
 	buf, err := s.responseBuffer()
@@ -122,7 +122,7 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 		return nil, err
 	}
 	res := s.batch(ctx, r.Batch.Steps)
-	if err := s.saveReminder(ctx); err != nil {
+	if err := s.savePragma(ctx); err != nil {
 		return nil, err
 	}
 	buf, err := s.responseBuffer()

@@ -14,7 +14,7 @@ import (
 
 // isReplaced reports whether a younger table has received the rows of an existing table, and is ready to take its place.
 func (s *stream) isReplaced(ctx context.Context, table uint32, now *schema) bool {
-	r, original := s.memory.current, now.index(table)
+	r, original := s.pragma.current, now.index(table)
 	ask := func(sql string) string {
 		value, _ := s.db.value(ctx, "", sql) // After a failure, the drop is checked.
 		return string(value.Bytes)
@@ -24,7 +24,8 @@ func (s *stream) isReplaced(ctx context.Context, table uint32, now *schema) bool
 			return true
 		}
 	}
-	// A reminder has not seen a table being created before its pragma, so the rows must confirm a copy into such a table.
+	// A stored pragma has not seen a table being created before its pragma, so the rows must confirm a copy into such a
+	// table.
 	isCopied := r.Copies[table] != nil || s.Requests&hasCopied != 0
 	last := now.names[len(now.names)-1]
 	isCandidate := isCopied && r.Tables.has(table) && r.Tables.has(hashName(last)) && !now.parents.has(hashName(last))
@@ -47,8 +48,9 @@ func (s *stream) meansCascade(drop *statement) bool {
 		!slices.ContainsFunc(slices.AppendSeq([][]byte{s.body}, maps.Values(s.Stored)), renameWord.Match)
 }
 
-// noteWrites adds the copies, drops and renames among statements to the reminder, or only the copies if err is not nil. If it
-// fails, the reminder stays as it is. It continues even if ctx has ended, because that may be the cause of err.
+// noteWrites adds the copies, drops and renames among statements to the stored pragma, or only the copies if err is not
+// nil. If it fails, the stored pragma stays as it is. It continues even if ctx has ended, because that may be the cause
+// of err.
 func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) {
 	var steps []sqlchange.Change
 	for _, st := range group {
@@ -66,7 +68,7 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DefaultSQLTimeout)
 	defer cancel()
-	if !s.memory.exists(ctx, &s.db) || s.memory.load(ctx, &s.db) != nil || s.memory.current == nil {
+	if !s.pragma.exists(ctx, &s.db) || s.pragma.load(ctx, &s.db) != nil || s.pragma.current == nil {
 		return
 	}
 	now, schemaErr := s.db.schema(ctx, s.Tx.ID)
@@ -74,7 +76,7 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 		s.Tx.Failed = s.Tx.ID != ""
 		return
 	}
-	r := s.memory.edit()
+	r := s.pragma.edit()
 	for _, c := range steps {
 		target := hashName(c.Target.Object)
 		switch {
@@ -83,7 +85,7 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 				r.Tables = r.Tables.without(tableSet{target})
 			}
 			delete(r.Copies, target)
-			r.Used, r.Owner = r.Used || now.parents.has(target), 0
+			r.ProtectedDrop, r.OnlySender = r.ProtectedDrop || now.parents.has(target), 0
 		case c.Op == sqlchange.OpRename && r.FailedCopies[target] != 0:
 			r.FailedCopies[hashName(c.Operand)] = r.FailedCopies[target]
 			delete(r.FailedCopies, target)
@@ -97,13 +99,13 @@ func (s *stream) noteWrites(ctx context.Context, group []*statement, err error) 
 		}
 	}
 	if r.awaitsDrop(now) {
-		r.Owner = 0
+		r.OnlySender = 0
 	}
 }
 
 // noteCopy records a copy if it can be part of a rebuild, and holds the source if the copy has failed with err.
 func (s *stream) noteCopy(source, target uint32, now *schema, err error) {
-	r := s.memory.current
+	r := s.pragma.current
 	s.copied = s.copied.with(source)
 	isNew := !r.Tables.has(source)
 	isEarly := now.index(target) == len(now.names)-1 && (err != nil || now.parents.has(source) && !s.keysAreOff())
@@ -125,7 +127,7 @@ func (s *stream) noteCopy(source, target uint32, now *schema, err error) {
 }
 
 // awaitsDrop removes the copies whose source or targets are gone, and reports whether any copy remains.
-func (r *reminder) awaitsDrop(now *schema) bool {
+func (r *storedPragma) awaitsDrop(now *schema) bool {
 	maps.DeleteFunc(r.Copies, func(source uint32, targets tableSet) bool {
 		return !now.tables.has(source) || !targets.overlaps(now.tables)
 	})
@@ -134,7 +136,7 @@ func (r *reminder) awaitsDrop(now *schema) bool {
 
 // isHeld reports whether st drops a table whose copy has failed.
 func (s *stream) isHeld(st *statement) bool {
-	return st.drops != nil && s.memory.current != nil && s.memory.current.FailedCopies[st.drops[0]] != 0
+	return st.drops != nil && s.pragma.current != nil && s.pragma.current.FailedCopies[st.drops[0]] != 0
 }
 
 // admit is like prepare, but refuses once to drop a table whose copy has failed. A pipeline continues after an error, and
@@ -144,7 +146,7 @@ func (s *stream) admit(ctx context.Context, in *stmt) (*statement, error) {
 	if err != nil || !s.isHeld(st) {
 		return st, err
 	}
-	delete(s.memory.edit().FailedCopies, st.drops[0])
-	delete(s.memory.current.Copies, st.drops[0])
+	delete(s.pragma.edit().FailedCopies, st.drops[0])
+	delete(s.pragma.current.Copies, st.drops[0])
 	return nil, refuse(sqltext.NotCopied, st.SQL)
 }

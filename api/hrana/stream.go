@@ -18,7 +18,7 @@ import (
 type stream struct {
 	state
 	db     database
-	memory memory
+	pragma pragmaView
 	// resumed is the id of the transaction that was open when the request began, if any.
 	resumed string
 	// room is the number of bytes that may still be added to the response.
@@ -115,7 +115,7 @@ func (s *stream) prepare(ctx context.Context, in *stmt) (*statement, error) {
 	st := &statement{SQLStatement: bound, Class: class, wantRows: in.wantsRows()}
 	if table, drops := syntax.DroppedTable(sql); drops {
 		st.drops = newTableSet(table)
-		err = s.memory.load(ctx, &s.db)
+		err = s.pragma.load(ctx, &s.db)
 	}
 	return st, err
 }

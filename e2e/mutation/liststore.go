@@ -286,8 +286,8 @@ var storeMutations = []mutation{
 	{
 		name:   "forgotten-pragma",
 		breaks: "a rebuild over libSQL keeps the child rows while other connections turn foreign keys on",
-		file:   "api/hrana/reminder.go",
-		old:    "r != nil && (r.Used && !isEmptyPair || r.Owner != 0 && r.Owner == sender)",
+		file:   "api/hrana/storedpragma.go",
+		old:    "r != nil && (r.ProtectedDrop && !isEmptyPair || r.OnlySender != 0 && r.OnlySender == sender)",
 		new:    "r != nil",
 		by:     test("api/hrana", "TestRebuildKeepsChildren"), says: `got "0", want "1"`,
 	},

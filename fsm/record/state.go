@@ -58,9 +58,9 @@ func DecodeStatePut(rec []byte) (StatePut, error) {
 
 // These keys of the nodes' bookkeeping can be written even if space is low.
 const (
-	// ReminderPrefix begins the keys in which the nodes remember a libSQL client's PRAGMA foreign_keys=OFF. A client
+	// StoredPragmaPrefix begins the keys in which the nodes remember a libSQL client's PRAGMA foreign_keys=OFF. A client
 	// that sends the pragma whenever it connects needs that write before it can read or delete.
-	ReminderPrefix = "_kissvdb.libsql:"
+	StoredPragmaPrefix = "_kissvdb.libsql:"
 	// EmbedLeaseKey names the node that embeds documents, which also deletes the passages of deleted documents.
 	EmbedLeaseKey = "_kissvdb.embed.lease"
 	// EmbedSourcePrefix begins the keys with the settings of embedded collections. Replacing such a key ends or cancels
@@ -82,7 +82,7 @@ func precedesFreeing(rec []byte) bool {
 	case len(rec) > maxBytes:
 		return false
 	default:
-		return bytes.HasPrefix(p.Key, []byte(ReminderPrefix)) || string(p.Key) == EmbedLeaseKey || embedReport.Match(p.Key)
+		return bytes.HasPrefix(p.Key, []byte(StoredPragmaPrefix)) || string(p.Key) == EmbedLeaseKey || embedReport.Match(p.Key)
 	}
 }
 
