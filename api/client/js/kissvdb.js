@@ -3259,9 +3259,9 @@ class Member {
   /** The bytes of the latest results. */
   size = 0;
   /** The largest number of members on its connection. */
-  company = Infinity;
+  maxGroupSize = Infinity;
   /** How often in a row its connection has failed for a cause that no member has had alone. */
-  unexplained = 0;
+  groupFailures = 0;
   /** Whether the loop gets the next results even if they have not changed, as it does after a reconnect. */
   repeats = false;
   ended = false;
@@ -3349,7 +3349,7 @@ const MAX_LIVE_BYTES = 2 ** 20;
  *  @type {(group: Member[]) => boolean} */
 function fitsConnection(group) {
   const total = (/** @type {'count' | 'size'} */ name) => group.reduce((sum, member) => sum + member[name], 0);
-  return group.length === 1 || (group.every(({ kind, company }) => kind === group[0].kind && company >= group.length)
+  return group.length === 1 || (group.every(({ kind, maxGroupSize }) => kind === group[0].kind && maxGroupSize >= group.length)
     && total('count') <= MAX_LIVE_STATEMENTS && total('size') <= MAX_LIVE_BYTES);
 }
 
@@ -3365,13 +3365,13 @@ function packMembers(members, groups = []) {
   return packed;
 }
 
-/** Reduces the number of groups to `limit`, or as far as possible. It changes the groups whose `burden` is lowest, and as
+/** Reduces the number of groups to `limit`, or as far as possible. It changes the groups whose `cost` is lowest, and as
  *  few groups as it can.
- *  @type {(groups: Member[][], limit: number, burden: (group: Member[]) => number) => Member[][]} */
-function mergeGroups(groups, limit, burden) {
+ *  @type {(groups: Member[][], limit: number, cost: (group: Member[]) => number) => Member[][]} */
+function mergeGroups(groups, limit, cost) {
   let merged = [...groups].reverse();
   while (merged.length > limit) {
-    const fewer = dissolveGroup(merged, burden);
+    const fewer = dissolveGroup(merged, cost);
     if (!fewer) break;
     merged = fewer;
   }
@@ -3379,11 +3379,11 @@ function mergeGroups(groups, limit, burden) {
 }
 
 /** Distributes one group among the others, which it fills one by one. It returns undefined if they have room for none.
- *  @type {(groups: Member[][], burden: (group: Member[]) => number) => Member[][] | undefined} */
-function dissolveGroup(groups, burden) {
-  const rated = groups.map(group => ({ group, burden: burden(group) }));
+ *  @type {(groups: Member[][], cost: (group: Member[]) => number) => Member[][] | undefined} */
+function dissolveGroup(groups, cost) {
+  const rated = groups.map(group => ({ group, cost: cost(group) }));
   const sorted = (/** @type {1 | -1} */ byLength) => [...rated]
-    .sort((a, b) => a.burden - b.burden || byLength * (a.group.length - b.group.length)).map(({ group }) => group);
+    .sort((a, b) => a.cost - b.cost || byLength * (a.group.length - b.group.length)).map(({ group }) => group);
   const hosts = sorted(-1);
   for (const group of sorted(1)) {
     const fewer = packMembers(group, hosts.filter(host => host !== group));
@@ -3445,7 +3445,7 @@ class Bundle {
   get members() { return this.#members.filter(member => !member.ended); }
 
   /** Whether the node still runs the statements of a member that has ended. */
-  get hasVacancy() { return this.#members.some(member => member.ended); }
+  get hasEndedMember() { return this.#members.some(member => member.ended); }
 
   /** How long the first results have taken, or have taken so far, in ms. */
   get delay() { return (this.#answered ?? performance.now()) - this.#began; }
@@ -3461,19 +3461,19 @@ class Bundle {
     try {
       for await (const _ of this.#follow(this.#members)) {
         this.#answered ??= performance.now();
-        this.#members.forEach(member => { member.unexplained = 0; });
-        this.#settle();
+        this.#members.forEach(member => { member.groupFailures = 0; });
+        this.#endBusy();
       }
     } catch (error) {
-      const mayBeOfOne = error instanceof KissVDBError && STATEMENT_STATUSES.includes(error.status ?? 0);
-      if (mayBeOfOne && this.#members.length > 1) await this.#examine(error);
+      const mayConcernOne = error instanceof KissVDBError && STATEMENT_STATUSES.includes(error.status ?? 0);
+      if (mayConcernOne && this.#members.length > 1) await this.#runSeparately(error);
       else this.#fail(this.#members, error);
     }
     this.close();
     this.#changed();
   }
 
-  #settle() {
+  #endBusy() {
     if (!this.busy) return;
     this.busy = false;
     this.#changed();
@@ -3514,7 +3514,7 @@ class Bundle {
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
         if (wasOpen) members.forEach(member => { member.repeats = true; });
-        this.#settle();
+        this.#endBusy();
       },
     });
   }
@@ -3531,21 +3531,21 @@ class Bundle {
   /** Runs each member alone that may have caused an error. The member then gets its own error, or else a result, which
    *  reveals its size.
    *  @param {KissVDBError} error */
-  async #examine({ operation, sqlite_code }) {
-    const owners = this.#members.flatMap(member => Array(member.count).fill(member));
+  async #runSeparately({ operation, sqlite_code }) {
+    const memberOfStatement = this.#members.flatMap(member => Array(member.count).fill(member));
     // If the results are too large together, the operation is merely the one that has crossed the limit.
-    const owner = sqlite_code === 'SQLITE_TOOBIG' ? undefined : owners[operation ?? -1];
-    for (const member of owner ? [owner] : this.#members) {
+    const suspect = sqlite_code === 'SQLITE_TOOBIG' ? undefined : memberOfStatement[operation ?? -1];
+    for (const member of suspect ? [suspect] : this.#members) {
       if (member.ended || this.closed) continue;
       this.busy = true;
       const runs = this.#follow([member]);
       await runs.next().catch(error => this.#fail([member], error));
       await runs.return();
     }
-    if (this.closed || this.hasVacancy || !fitsConnection(this.#members)) return;
+    if (this.closed || this.hasEndedMember || !fitsConnection(this.#members)) return;
     // The cause has passed. If it returns at once, the members are too slow or their statements too long together.
     for (const member of this.#members) {
-      if (++member.unexplained > 1) member.company = Math.ceil(this.#members.length / 2);
+      if (++member.groupFailures > 1) member.maxGroupSize = Math.ceil(this.#members.length / 2);
     }
   }
 }
@@ -3646,9 +3646,9 @@ class LivePool {
   }
 
   /** Rates the harm of changing a group, which repeats its results and makes its members wait for each other. Among groups
-   *  of a similar cost, those that need a connection anyway have the lowest burden.
+   *  of a similar cost, those that need a connection anyway have the lowest cost.
    *  @type {(group: Member[]) => number} */
-  #burden = group => {
+  #cost = group => {
     const delays = this.#bundles.filter(({ members }) => members.includes(group[0])).map(({ delay }) => delay);
     const cost = Math.max(0, ...delays) + group.reduce((sum, { size }) => sum + size, 0) / BYTES_PER_MS;
     return Math.floor(Math.log2(1 + cost / CHEAP_DELAY)) + (this.#bundleOf(group) ? 0.5 : 0);
@@ -3677,7 +3677,7 @@ class LivePool {
   #plan(nodes) {
     this.#members = this.#members.filter(member => !member.ended);
     this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
-    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#burden);
+    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#cost);
     const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
     // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
     if (groups.length <= capacity || needed.length === this.#bundles.length) return { groups, surplus: [], tight: false };

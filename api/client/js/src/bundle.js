@@ -42,7 +42,7 @@ export class Bundle {
   get members() { return this.#members.filter(member => !member.ended); }
 
   /** Whether the node still runs the statements of a member that has ended. */
-  get hasVacancy() { return this.#members.some(member => member.ended); }
+  get hasEndedMember() { return this.#members.some(member => member.ended); }
 
   /** How long the first results have taken, or have taken so far, in ms. */
   get delay() { return (this.#answered ?? performance.now()) - this.#began; }
@@ -58,19 +58,19 @@ export class Bundle {
     try {
       for await (const _ of this.#follow(this.#members)) {
         this.#answered ??= performance.now();
-        this.#members.forEach(member => { member.unexplained = 0; });
-        this.#settle();
+        this.#members.forEach(member => { member.groupFailures = 0; });
+        this.#endBusy();
       }
     } catch (error) {
-      const mayBeOfOne = error instanceof KissVDBError && STATEMENT_STATUSES.includes(error.status ?? 0);
-      if (mayBeOfOne && this.#members.length > 1) await this.#examine(error);
+      const mayConcernOne = error instanceof KissVDBError && STATEMENT_STATUSES.includes(error.status ?? 0);
+      if (mayConcernOne && this.#members.length > 1) await this.#runSeparately(error);
       else this.#fail(this.#members, error);
     }
     this.close();
     this.#changed();
   }
 
-  #settle() {
+  #endBusy() {
     if (!this.busy) return;
     this.busy = false;
     this.#changed();
@@ -111,7 +111,7 @@ export class Bundle {
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
         if (wasOpen) members.forEach(member => { member.repeats = true; });
-        this.#settle();
+        this.#endBusy();
       },
     });
   }
@@ -128,21 +128,21 @@ export class Bundle {
   /** Runs each member alone that may have caused an error. The member then gets its own error, or else a result, which
    *  reveals its size.
    *  @param {KissVDBError} error */
-  async #examine({ operation, sqlite_code }) {
-    const owners = this.#members.flatMap(member => Array(member.count).fill(member));
+  async #runSeparately({ operation, sqlite_code }) {
+    const memberOfStatement = this.#members.flatMap(member => Array(member.count).fill(member));
     // If the results are too large together, the operation is merely the one that has crossed the limit.
-    const owner = sqlite_code === 'SQLITE_TOOBIG' ? undefined : owners[operation ?? -1];
-    for (const member of owner ? [owner] : this.#members) {
+    const suspect = sqlite_code === 'SQLITE_TOOBIG' ? undefined : memberOfStatement[operation ?? -1];
+    for (const member of suspect ? [suspect] : this.#members) {
       if (member.ended || this.closed) continue;
       this.busy = true;
       const runs = this.#follow([member]);
       await runs.next().catch(error => this.#fail([member], error));
       await runs.return();
     }
-    if (this.closed || this.hasVacancy || !fitsConnection(this.#members)) return;
+    if (this.closed || this.hasEndedMember || !fitsConnection(this.#members)) return;
     // The cause has passed. If it returns at once, the members are too slow or their statements too long together.
     for (const member of this.#members) {
-      if (++member.unexplained > 1) member.company = Math.ceil(this.#members.length / 2);
+      if (++member.groupFailures > 1) member.maxGroupSize = Math.ceil(this.#members.length / 2);
     }
   }
 }

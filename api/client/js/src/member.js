@@ -50,9 +50,9 @@ export class Member {
   /** The bytes of the latest results. */
   size = 0;
   /** The largest number of members on its connection. */
-  company = Infinity;
+  maxGroupSize = Infinity;
   /** How often in a row its connection has failed for a cause that no member has had alone. */
-  unexplained = 0;
+  groupFailures = 0;
   /** Whether the loop gets the next results even if they have not changed, as it does after a reconnect. */
   repeats = false;
   ended = false;

@@ -12,7 +12,7 @@ const MAX_LIVE_BYTES = 2 ** 20;
  *  @type {(group: Member[]) => boolean} */
 export function fitsConnection(group) {
   const total = (/** @type {'count' | 'size'} */ name) => group.reduce((sum, member) => sum + member[name], 0);
-  return group.length === 1 || (group.every(({ kind, company }) => kind === group[0].kind && company >= group.length)
+  return group.length === 1 || (group.every(({ kind, maxGroupSize }) => kind === group[0].kind && maxGroupSize >= group.length)
     && total('count') <= MAX_LIVE_STATEMENTS && total('size') <= MAX_LIVE_BYTES);
 }
 
@@ -28,13 +28,13 @@ export function packMembers(members, groups = []) {
   return packed;
 }
 
-/** Reduces the number of groups to `limit`, or as far as possible. It changes the groups whose `burden` is lowest, and as
+/** Reduces the number of groups to `limit`, or as far as possible. It changes the groups whose `cost` is lowest, and as
  *  few groups as it can.
- *  @type {(groups: Member[][], limit: number, burden: (group: Member[]) => number) => Member[][]} */
-export function mergeGroups(groups, limit, burden) {
+ *  @type {(groups: Member[][], limit: number, cost: (group: Member[]) => number) => Member[][]} */
+export function mergeGroups(groups, limit, cost) {
   let merged = [...groups].reverse();
   while (merged.length > limit) {
-    const fewer = dissolveGroup(merged, burden);
+    const fewer = dissolveGroup(merged, cost);
     if (!fewer) break;
     merged = fewer;
   }
@@ -42,11 +42,11 @@ export function mergeGroups(groups, limit, burden) {
 }
 
 /** Distributes one group among the others, which it fills one by one. It returns undefined if they have room for none.
- *  @type {(groups: Member[][], burden: (group: Member[]) => number) => Member[][] | undefined} */
-function dissolveGroup(groups, burden) {
-  const rated = groups.map(group => ({ group, burden: burden(group) }));
+ *  @type {(groups: Member[][], cost: (group: Member[]) => number) => Member[][] | undefined} */
+function dissolveGroup(groups, cost) {
+  const rated = groups.map(group => ({ group, cost: cost(group) }));
   const sorted = (/** @type {1 | -1} */ byLength) => [...rated]
-    .sort((a, b) => a.burden - b.burden || byLength * (a.group.length - b.group.length)).map(({ group }) => group);
+    .sort((a, b) => a.cost - b.cost || byLength * (a.group.length - b.group.length)).map(({ group }) => group);
   const hosts = sorted(-1);
   for (const group of sorted(1)) {
     const fewer = packMembers(group, hosts.filter(host => host !== group));

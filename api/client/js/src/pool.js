@@ -105,9 +105,9 @@ class LivePool {
   }
 
   /** Rates the harm of changing a group, which repeats its results and makes its members wait for each other. Among groups
-   *  of a similar cost, those that need a connection anyway have the lowest burden.
+   *  of a similar cost, those that need a connection anyway have the lowest cost.
    *  @type {(group: Member[]) => number} */
-  #burden = group => {
+  #cost = group => {
     const delays = this.#bundles.filter(({ members }) => members.includes(group[0])).map(({ delay }) => delay);
     const cost = Math.max(0, ...delays) + group.reduce((sum, { size }) => sum + size, 0) / BYTES_PER_MS;
     return Math.floor(Math.log2(1 + cost / CHEAP_DELAY)) + (this.#bundleOf(group) ? 0.5 : 0);
@@ -136,7 +136,7 @@ class LivePool {
   #plan(nodes) {
     this.#members = this.#members.filter(member => !member.ended);
     this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
-    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#burden);
+    const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#cost);
     const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
     // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
     if (groups.length <= capacity || needed.length === this.#bundles.length) return { groups, surplus: [], tight: false };
