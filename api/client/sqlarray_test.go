@@ -30,13 +30,21 @@ func TestArrayParams(t *testing.T) {
 	}
 	cycle := []any{nil}
 	cycle[0] = cycle
-	for i, value := range []any{
-		[][]byte{{1}}, []Blob{{1}}, [32]byte{}, []sql.Null[[]byte]{{V: []byte{1}, Valid: true}}, []struct{ B *Blob }{{&Blob{1}}},
-		[]string{"\xff"}, []item{{Name: "\xff"}}, []map[string]int{{"\xff": 1}}, []float32{float32(math.NaN())}, cycle,
-		[]struct{ Name sql.NullString }{{}},
+	for name, value := range map[string]any{
+		"byte slices":                 [][]byte{{1}},
+		"blobs":                       []Blob{{1}},
+		"an array of bytes":           [32]byte{},
+		"bytes in sql.Null":           []sql.Null[[]byte]{{V: []byte{1}, Valid: true}},
+		"a blob in a field":           []struct{ B *Blob }{{&Blob{1}}},
+		"invalid UTF-8 in an element": []string{"\xff"},
+		"invalid UTF-8 in a field":    []item{{Name: "\xff"}},
+		"invalid UTF-8 in a key":      []map[string]int{{"\xff": 1}},
+		"NaN":                         []float32{float32(math.NaN())},
+		"a cycle":                     cycle,
+		"a driver.Valuer in a field":  []struct{ Name sql.NullString }{{}},
 	} {
 		if got, err := encode(param{value}); !errors.Is(err, ErrInvalidArgument) {
-			t.Errorf("value %d: got %s, %v", i, got, err)
+			t.Errorf("%s: got %s, %v", name, got, err)
 		}
 	}
 }
