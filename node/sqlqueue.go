@@ -70,8 +70,8 @@ func (q *sqlQueue) advance(ctx context.Context, a record.Record) (ok bool) {
 func (q *sqlQueue) run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	loops.Go(func() { q.store.SQLWAL().ServeLulls(ctx, q.store.RunSQLChore) })
-	loops.Go(func() { q.announceLulls(ctx) })
+	loops.Go(func() { q.store.SQLWAL().ServeGaps(ctx, q.store.RunSQLChore) })
+	loops.Go(func() { q.announceGaps(ctx) })
 	loops.Go(func() { q.watchOrphans(ctx) })
 	table := q.store.SQLTransactions()
 	var term uint64 // the last Raft term in which this node was seen to be the leader
@@ -100,10 +100,10 @@ func (q *sqlQueue) run(ctx context.Context) {
 	}
 }
 
-// announceLulls asks all nodes to hold new transactions back whenever transactions keep this node from restarting
+// announceGaps asks all nodes to hold new transactions back whenever transactions keep this node from restarting
 // SQLite's WAL. A proposal that fails is not repeated, because both the attempt and the pause end by themselves.
-func (q *sqlQueue) announceLulls(ctx context.Context) {
-	q.store.SQLWAL().WatchPinnedLulls(ctx, func() (ended func()) {
+func (q *sqlQueue) announceGaps(ctx context.Context) {
+	q.store.SQLWAL().WatchPinnedGaps(ctx, func() (ended func()) {
 		// A pause cannot help a node that is behind, because the transactions that it has yet to apply have begun.
 		if s := q.replica.Status(); s.CommitIndex > s.AppliedIndex+maxPauseLag || q.replica.Staleness() > 0 {
 			return func() {}

@@ -14,7 +14,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -35,11 +35,11 @@ const (
 )
 
 // WAL keeps the write-ahead log short. It copies pages to the database file on its own goroutine and connection, and
-// restarts the log in lulls between the readers. Its exported methods are safe for concurrent use.
+// restarts the log in gaps between the readers. Its exported methods are safe for concurrent use.
 type WAL struct {
 	queries  *Queries
 	location dbfile.Location
-	lulls    *lull.Tracker
+	gaps     *readergap.Tracker
 	log      *slog.Logger
 	wg       sync.WaitGroup
 	cancel   context.CancelFunc
@@ -47,7 +47,7 @@ type WAL struct {
 	large    atomic.Int64  // the number of large commits that are not checkpointed yet
 
 	requests chan func()
-	early    atomic.Bool // set by WAL.ShareLull until the next commit
+	early    atomic.Bool // set by WAL.ShareGap until the next commit
 	draining atomic.Bool // true during drain
 
 	// The next three fields are sizes of the WAL in pages. Only the writer uses them.
@@ -61,7 +61,7 @@ type WAL struct {
 
 func newWAL(q *Queries, log *slog.Logger) *WAL {
 	ctx, cancel := context.WithCancel(context.Background())
-	k := &WAL{queries: q, location: q.location, lulls: &q.lulls, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
+	k := &WAL{queries: q, location: q.location, gaps: &q.gaps, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
 	k.requests = make(chan func())
 	k.wg.Go(func() { k.run(ctx) })
 	return k
@@ -74,7 +74,7 @@ func (k *WAL) WillShrink() bool { return k.large.Load() > 0 || k.draining.Load()
 // WAL or for a background checkpoint, if one is due.
 func (k *WAL) afterCommit(pages int, large bool) {
 	k.queries.usage.CountWAL(int64(pages))
-	attempting := k.lulls.Request(k.committed(pages, large), pages > urgentPages)
+	attempting := k.gaps.Request(k.committed(pages, large), pages > urgentPages)
 	// Wake the background checkpointer only when enough pages have accumulated, because each checkpoint
 	// needs two fsyncs, which delay the writes to the Raft log.
 	if large || !attempting && pages-k.lastWake >= checkpointPages {
@@ -136,9 +136,9 @@ func (k *WAL) request(ctx context.Context, complete func(pages int) error) error
 }
 
 // checkpoint runs one checkpoint. If it copies the whole WAL, it invokes the callback complete, which may
-// be nil. If the store is making a lull, checkpoint waits for that first, unless ctx is done.
+// be nil. If the store is making a reader gap, checkpoint waits for that first, unless ctx is done.
 func (k *WAL) checkpoint(ctx context.Context, complete func(pages int) error) error {
-	defer k.lulls.Leave(k.lulls.Enter(ctx, lull.Checkpoint))
+	defer k.gaps.Leave(k.gaps.Enter(ctx, readergap.Checkpoint))
 	k.location.Replacing.RLock()
 	defer k.location.Replacing.RUnlock()
 	k.mu.Lock()

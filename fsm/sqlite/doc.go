@@ -51,9 +51,9 @@
 //	filekind.go, reclaim.go, trimmer.go          returning free space to the file system
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile measures
-// the database and its disk, copies the file for snapshots, and handles its free list. Package lull tracks the users of
-// the WAL, and package watch the changed pages. Package watchdog measures processor time. Only package engine reaches into
-// SQLite's private memory.
+// the database and its disk, copies the file for snapshots, and handles its free list. Package readergap tracks the users
+// of the WAL, and package watch the changed pages. Package watchdog measures processor time. Only package engine reaches
+// into SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //

@@ -14,7 +14,7 @@ import (
 // lasts for as long as its client likes, so it is also evicted if other queries keep waiting for its memory.
 
 // evictionAge is how long a query runs before it can be evicted. Writes that lack room wait for younger queries, for
-// up to lull.MaxWait.
+// up to readergap.MaxWait.
 const evictionAge = time.Second
 
 // memoryPatience is how long queries wait for the end of a stream before that stream is evicted.
@@ -71,7 +71,7 @@ func (r *Reader) revoke() {
 	if r.c != nil {
 		r.drop()
 	}
-	r.readers.lulls.Leave(r.use)
+	r.readers.gaps.Leave(r.use)
 }
 
 // spaceMark is the state of the store when a query began.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -249,15 +249,15 @@ func (l *Lane) start(w *writer, k *WAL) {
 	l.wal, l.done = k, make(chan struct{})
 	go func() {
 		defer close(l.done)
-		// The WAL cannot restart within a transaction, so a lull for which queries are waiting comes first. A
+		// The WAL cannot restart within a transaction, so a reader gap for which queries are waiting comes first. A
 		// commit or a rollback ends this wait, because apply then waits for the Lane.
-		k.lulls.Await(l.queries, func(stage lull.State) bool { return !stage.HoldsQueries || stage.Clear })
-		if err := s.w.maintain(k.useLull); err != nil {
+		k.gaps.Await(l.queries, func(stage readergap.State) bool { return !stage.HoldsQueries || stage.Clear })
+		if err := s.w.maintain(k.useGap); err != nil {
 			l.update(func() { l.err = err }) // The writer is unusable, even if the Lane is already closed.
 			l.fileFailed.Store(true)
 			s.ended = true
 		}
-		defer k.lulls.Leave(k.lulls.Enter(l.ctx, lull.Lane))
+		defer k.gaps.Leave(k.gaps.Enter(l.ctx, readergap.Lane))
 		l.session <- s
 		l.fail(recovering(l.runAll))
 	}()

@@ -13,7 +13,7 @@ import (
 // A stream whose client has paused for long lingers: it keeps its connection, its place among the MaxStreams and its
 // version of the database, but only for as long as nothing else needs them.
 
-// lingerPoll is how often a lingering stream looks at the database and its disk. It is much shorter than lull.MaxWait,
+// lingerPoll is how often a lingering stream looks at the database and its disk. It is much shorter than readergap.MaxWait,
 // for which a statement that lacks room waits for the readers of the WAL.
 const lingerPoll = 100 * time.Millisecond
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 )
 
 // maxPins is how many versions of the database a node keeps for transactions. Each takes a
@@ -30,7 +30,7 @@ func (s *Store) Pin() *Pin {
 	if s.replayUntil != 0 || pins >= maxPins {
 		return nil
 	}
-	r := q.internalReader(lull.Pin)
+	r := q.internalReader(readergap.Pin)
 	err := r.connect()
 	if err == nil {
 		err = r.Begin(0)

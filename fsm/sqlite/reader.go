@@ -11,7 +11,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
 	"github.com/kissvdb/kissvdb/internal/durable"
@@ -33,7 +33,7 @@ type Queries struct {
 	running  chan struct{} // semaphore of running queries
 
 	memory    queryMemory
-	lulls     lull.Tracker
+	gaps      readergap.Tracker
 	validated validated
 	replaying atomic.Bool // see Replaying
 	corrupted atomic.Bool // see CheckCorruption
@@ -76,7 +76,7 @@ func newQueries(loc dbfile.Location, usage *dbfile.Usage, limit int) *Queries {
 type Reader struct {
 	readers    *Queries
 	c          *conn
-	use        *lull.Use
+	use        *readergap.Use
 	generation int
 	internal   bool  // true if the reader does not count as a running query
 	lent       int64 // the size of this reader's page cache, included in Queries.lent
@@ -107,7 +107,7 @@ func (q *Queries) Reader(ctx context.Context) (*Reader, error) {
 	if err := q.awaitConnection(ctx); err != nil {
 		return nil, err
 	}
-	r := &Reader{readers: q, use: q.lulls.Enter(ctx, lull.Query)}
+	r := &Reader{readers: q, use: q.gaps.Enter(ctx, readergap.Query)}
 	if err := r.connect(); err != nil {
 		r.Close()
 		return nil, err
@@ -138,7 +138,7 @@ func (q *Queries) CheckCorruption(err error) (corrupted bool) {
 // Otherwise it only keeps the pages of this version, and does not load the schema.
 func (q *Queries) view(compiles bool) (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
-		r := q.internalReader(lull.View)
+		r := q.internalReader(readergap.View)
 		err := r.connect()
 		if err == nil {
 			err = r.Begin(0)
@@ -162,8 +162,8 @@ func (q *Queries) view(compiles bool) (*Reader, error) {
 }
 
 // internalReader returns a Reader without a connection, which does not count as a running query. It never blocks.
-func (q *Queries) internalReader(kind lull.Kind) *Reader {
-	return &Reader{readers: q, internal: true, use: q.lulls.Enter(context.Background(), kind)}
+func (q *Queries) internalReader(kind readergap.Kind) *Reader {
+	return &Reader{readers: q, internal: true, use: q.gaps.Enter(context.Background(), kind)}
 }
 
 // enlarge reopens r on a connection with enough memory for any schema, and begins a new read transaction.
@@ -224,7 +224,7 @@ func (r *Reader) Close() {
 	if r.c != nil {
 		r.release()
 	}
-	r.readers.lulls.Leave(r.use)
+	r.readers.gaps.Leave(r.use)
 	r.readers.takeBack(r.lent)
 	if !r.internal {
 		<-r.readers.running
@@ -287,7 +287,7 @@ func (q *Queries) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
-	q.lulls.Cancel()
+	q.gaps.Cancel()
 	q.invalidate()
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -42,7 +42,7 @@ type chore struct {
 	done chan error // receives the result of run; capacity 1
 }
 
-// RunChore runs the Reclaimer's pending task, if there is one, and restarts the WAL if its readers have left a lull for
+// RunChore runs the Reclaimer's pending task, if there is one, and restarts the WAL if its readers have left a gap for
 // that. It does nothing unless the writing connection is free. It must be called between entries. An error is fatal.
 func (s *Store) RunChore() error {
 	if !s.writerIsFree() {
@@ -59,7 +59,7 @@ func (s *Store) RunChore() error {
 			return s.fatal(err)
 		}
 	}
-	if err := s.w.maintain(s.WAL.useLull); err != nil {
+	if err := s.w.maintain(s.WAL.useGap); err != nil {
 		return s.fatal(err)
 	}
 	return s.relieveVolume()
@@ -189,8 +189,8 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 		return nil
 	})
 	if err == nil && p.short && r.s.Usage.WALPages() >= int64(p.walPages) {
-		err = r.makeLull(ctx)
-		copied = max(copied, 0) // After a lull, the writer counts no pages until its next commit.
+		err = r.makeGap(ctx)
+		copied = max(copied, 0) // After a reader gap, the writer counts no pages until its next commit.
 	}
 	for n := 0; n < roundSteps && err == nil; n++ {
 		var worked bool
@@ -208,15 +208,15 @@ func (r *Reclaimer) round(ctx context.Context, p *reclaimPlan) (progress bool, e
 	return progress, err
 }
 
-// makeLull makes one attempt to restart the WAL, however short it is, and waits for the end of that attempt.
-func (r *Reclaimer) makeLull(ctx context.Context) error {
-	lulls := &r.s.Queries.lulls
+// makeGap makes one attempt to restart the WAL, however short it is, and waits for the end of that attempt.
+func (r *Reclaimer) makeGap(ctx context.Context) error {
+	gaps := &r.s.Queries.gaps
 	err := r.withWriter(ctx, func(w *writer) error {
-		lulls.Request(true, w.pages > urgentPages)
+		gaps.Request(true, w.pages > urgentPages)
 		return nil
 	})
-	if err == nil && lulls.Await(ctx, func(s lull.State) bool { return s.Attempt == nil || s.Clear }).Clear {
-		err = r.withWriter(ctx, r.s.WAL.useLull)
+	if err == nil && gaps.Await(ctx, func(s readergap.State) bool { return s.Attempt == nil || s.Clear }).Clear {
+		err = r.withWriter(ctx, r.s.WAL.useGap)
 	}
 	return err
 }

@@ -8,51 +8,51 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/internal/space"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // YieldQuery delays a new query while the store waits for the running queries to end, so that the WAL can restart. It
-// waits for one attempt at most, within the limits of WithLullTimeout. The caller must hold nothing that a running query
+// waits for one attempt at most, within the limits of WithGapTimeout. The caller must hold nothing that a running query
 // or a transaction may need, such as a turn on a core.
 func (q *Queries) YieldQuery(ctx context.Context) {
-	q.yieldWhile(ctx, func(state lull.State) bool { return state.HoldsQueries })
+	q.yieldWhile(ctx, func(state readergap.State) bool { return state.HoldsQueries })
 }
 
 // YieldAdmittedQuery is like YieldQuery for a query that has a turn on a core. It waits only for running queries,
 // because a transaction may need that turn.
 func (q *Queries) YieldAdmittedQuery(ctx context.Context) {
-	q.yieldWhile(ctx, func(state lull.State) bool { return state.OnlyQueries })
+	q.yieldWhile(ctx, func(state readergap.State) bool { return state.OnlyQueries })
 }
 
-func (q *Queries) yieldWhile(ctx context.Context, holds func(lull.State) bool) {
-	lulls := &q.lulls
-	if first := lulls.State(); holds(first) {
-		ctx, cancel := WithLullTimeout(ctx)
+func (q *Queries) yieldWhile(ctx context.Context, holds func(readergap.State) bool) {
+	gaps := &q.gaps
+	if first := gaps.State(); holds(first) {
+		ctx, cancel := WithGapTimeout(ctx)
 		defer cancel()
-		lulls.Await(ctx, func(now lull.State) bool { return now.Attempt != first.Attempt || !holds(now) })
+		gaps.Await(ctx, func(now readergap.State) bool { return now.Attempt != first.Attempt || !holds(now) })
 	}
 }
 
-// WithLullTimeout returns the context in which a request waits for a restart of the WAL. It ends after lull.MaxWait, or
+// WithGapTimeout returns the context in which a request waits for a restart of the WAL. It ends after readergap.MaxWait, or
 // after half of the time that ctx has left, so that the request can still succeed.
-func WithLullTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	wait := lull.MaxWait
+func WithGapTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	wait := readergap.MaxWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
 	}
 	return context.WithTimeout(ctx, wait)
 }
 
-// ServeLulls calls offer whenever the readers have left a lull in which the WAL can restart, until ctx is done. offer must
-// call RunChore between two entries. Without ServeLulls, the waiting queries would depend on the arrival of an entry.
-func (k *WAL) ServeLulls(ctx context.Context, offer func()) {
-	// An offer has no effect while a Lane has the writing connection. Such a Lane uses the lull itself, or is ending in
-	// an entry after which RunChore is called anyway.
-	var served lull.State
+// ServeGaps calls offer whenever the readers have left a gap in which the WAL can restart, until ctx is done. offer must
+// call RunChore between two entries. Without ServeGaps, the waiting queries would depend on the arrival of an entry.
+func (k *WAL) ServeGaps(ctx context.Context, offer func()) {
+	// An offer has no effect while a Lane has the writing connection. Such a Lane uses the reader gap itself, or is
+	// ending in an entry after which RunChore is called anyway.
+	var served readergap.State
 	for {
-		served = k.lulls.Await(ctx, func(now lull.State) bool { return now != served })
+		served = k.gaps.Await(ctx, func(now readergap.State) bool { return now != served })
 		if ctx.Err() != nil {
 			return
 		}
@@ -62,29 +62,29 @@ func (k *WAL) ServeLulls(ctx context.Context, offer func()) {
 	}
 }
 
-// WatchPinnedLulls calls began when the store tries to restart a WAL that Pins have been using, and calls the returned
+// WatchPinnedGaps calls began when the store tries to restart a WAL that Pins have been using, and calls the returned
 // function when that attempt has ended. In between, the caller must keep the whole cluster from beginning transactions
-// that need a Pin. WatchPinnedLulls returns when ctx is done.
-func (k *WAL) WatchPinnedLulls(ctx context.Context, began func() (ended func())) {
+// that need a Pin. WatchPinnedGaps returns when ctx is done.
+func (k *WAL) WatchPinnedGaps(ctx context.Context, began func() (ended func())) {
 	for {
-		first := k.lulls.Await(ctx, func(now lull.State) bool { return now.Pinned && !now.Clear })
+		first := k.gaps.Await(ctx, func(now readergap.State) bool { return now.Pinned && !now.Clear })
 		if ctx.Err() != nil {
 			return
 		}
 		ended := began()
-		k.lulls.Await(ctx, func(now lull.State) bool { return now.Attempt != first.Attempt })
+		k.gaps.Await(ctx, func(now readergap.State) bool { return now.Attempt != first.Attempt })
 		ended()
 	}
 }
 
-// ShareLull tells the store that the cluster holds transactions back. The store then restarts a WAL that is only half as
+// ShareGap tells the store that the cluster holds transactions back. The store then restarts a WAL that is only half as
 // long as usual, so that one pause serves all nodes.
-func (k *WAL) ShareLull() { k.early.Store(true) }
+func (k *WAL) ShareGap() { k.early.Store(true) }
 
-// useLull makes the next commit restart the WAL, if the readers have left a lull for that. Readers that begin afterwards
+// useGap makes the next commit restart the WAL, if the readers have left a gap for that. Readers that begin afterwards
 // read only the database file, and do not prevent the restart. The caller must own w, whose transaction must be empty.
-func (k *WAL) useLull(w *writer) error {
-	if !k.lulls.State().Clear || !k.mu.TryLock() {
+func (k *WAL) useGap(w *writer) error {
+	if !k.gaps.State().Clear || !k.mu.TryLock() {
 		return nil
 	}
 	defer k.mu.Unlock()
@@ -117,10 +117,10 @@ func (k *WAL) drain(ctx context.Context, w *writer) error {
 				return err
 			}
 		}
-		if k.lulls.Count(lull.View) > 0 {
+		if k.gaps.Count(readergap.View) > 0 {
 			lastView = time.Now()
 		}
-		if time.Since(lastView) > lull.MaxWait || !task.Sleep(ctx, space.Poll) {
+		if time.Since(lastView) > readergap.MaxWait || !task.Sleep(ctx, space.Poll) {
 			return nil
 		}
 	}
@@ -173,7 +173,7 @@ func (w *writer) truncateWAL(size int64) error {
 // held.
 func (k *WAL) restart(w *writer, mode sqlite3.CheckpointMode) (err error) {
 	var restarts bool
-	defer func() { k.lulls.Finish(restarts) }()
+	defer func() { k.gaps.Finish(restarts) }()
 	if restarts, err = w.checkpoint(mode); restarts {
 		w.pages = 0
 		w.committed(0, false)

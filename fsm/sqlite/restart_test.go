@@ -12,7 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/internal/space"
 )
 
@@ -163,7 +163,7 @@ func TestWALLongQueryDelaysOthersOnce(t *testing.T) {
 			t.Error("a second query has waited")
 		}
 		// The WAL restarts when the long query ends, without another entry.
-		go r.WAL.ServeLulls(t.Context(), func() { r.check(r.RunChore()) })
+		go r.WAL.ServeGaps(t.Context(), func() { r.check(r.RunChore()) })
 		end()
 		size := r.walMiB()
 		defer r.read()()
@@ -284,7 +284,7 @@ func testWALGivesWay(t *testing.T, r *replica, ending string) {
 	rows, rewrites := 750, 1+2*writesPerWAL
 	switch began := time.Now(); ending {
 	case "the snapshot ends":
-		time.AfterFunc(2*lull.MaxWait, release)
+		time.AfterFunc(2*readergap.MaxWait, release)
 		if r.check(l.Wait(t.Context())); l.Progress().Excess != nil {
 			t.Fatal(l.Progress().Excess.Result.Fault)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/lull"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 )
 
 // A transaction that reads has a pin on every node, wherever it has begun. A node that needs a moment without pins to
@@ -24,7 +24,7 @@ const (
 )
 
 // NewPause returns the records that begin and end a pause. Without the second record, the pause ends after
-// lull.MaxWait.
+// readergap.MaxWait.
 func NewPause() (begin, end *record.SQLAdvance) {
 	id := rand.Uint64()&^pauseMask | 1<<63
 	return &record.SQLAdvance{Withdraw: id | pauseBegins}, &record.SQLAdvance{Withdraw: id | pauseEnds}
@@ -43,7 +43,7 @@ func (p *pauses) begin(id uint64) {
 	if p.over == nil {
 		p.timers, p.over = map[uint64]*time.Timer{}, make(chan struct{})
 	}
-	p.timers[id] = time.AfterFunc(lull.MaxWait, func() { p.end(id) })
+	p.timers[id] = time.AfterFunc(readergap.MaxWait, func() { p.end(id) })
 }
 
 func (p *pauses) end(id uint64) {
@@ -65,13 +65,13 @@ func (tb *Table) notePause(waiter uint64) {
 	switch id := waiter &^ pauseMask; waiter & pauseMask {
 	case pauseBegins:
 		tb.pauses.begin(id)
-		tb.db.WAL.ShareLull()
+		tb.db.WAL.ShareGap()
 	case pauseEnds:
 		tb.pauses.end(id)
 	}
 }
 
-// YieldBegin waits until no pause is in effect, within the limits of sqlite.WithLullTimeout. It is called before a
+// YieldBegin waits until no pause is in effect, within the limits of sqlite.WithGapTimeout. It is called before a
 // transaction is proposed that does not take the write lock at once.
 func (tb *Table) YieldBegin(ctx context.Context) {
 	tb.pauses.mu.Lock()
@@ -80,7 +80,7 @@ func (tb *Table) YieldBegin(ctx context.Context) {
 	if over == nil {
 		return
 	}
-	ctx, cancel := sqlite.WithLullTimeout(ctx)
+	ctx, cancel := sqlite.WithGapTimeout(ctx)
 	defer cancel()
 	select {
 	case <-over:

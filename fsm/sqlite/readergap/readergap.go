@@ -1,7 +1,8 @@
-// Package lull tracks the users of SQLite's write-ahead log (WAL), and holds new users back so that the WAL can restart.
+// Package readergap tracks the users of SQLite's write-ahead log (WAL), and holds new users back so that the WAL can
+// restart.
 //
-// SQLite restarts its WAL only in a lull, which is a moment at which nothing uses the WAL. Readers that overlap leave
-// no lull, so the store makes one when the WAL is long. An attempt to make a lull has three stages:
+// SQLite restarts its WAL only in a reader gap, which is a moment at which nothing uses the WAL. Readers that overlap leave
+// no gap, so the store makes one when the WAL is long. An attempt to make a reader gap has three stages:
 //
 //  1. New transactions that may need a Pin wait, and so do new background checkpoints. Queries and Lanes go on,
 //     because the client of an open transaction may need their results before it ends that transaction.
@@ -9,7 +10,7 @@
 //  3. When no user is left, every new Reader waits, and the owner of the writing connection checkpoints the WAL.
 //
 // The applying goroutine never waits for any of these stages. See docs/decisions/0049-disk-space.md.
-package lull
+package readergap
 
 import (
 	"context"
@@ -21,7 +22,7 @@ const (
 	// longUse is the age from which a user of the WAL is not expected to end soon. No attempt begins or continues
 	// while there is such a user.
 	longUse = 1500 * time.Millisecond
-	// MaxWait is the longest time that an attempt to make a lull takes.
+	// MaxWait is the longest time that an attempt to make a reader gap takes.
 	MaxWait = 2 * longUse
 	// The pause between two attempts grows by backoffStep with each consecutive failure after the first, up to
 	// maxBackoff.
@@ -48,7 +49,7 @@ type Use struct {
 	since time.Time
 }
 
-// Attempt is one attempt to make a lull.
+// Attempt is one attempt to make a reader gap.
 type Attempt struct {
 	deadline time.Time
 	timer    *time.Timer // calls Tracker.review when the attempt may have to be given up
@@ -60,7 +61,7 @@ type Tracker struct {
 	mu     sync.Mutex // guards the fields below; no other lock is acquired while it is held
 	uses   map[*Use]struct{}
 	counts [kinds]int
-	pinned bool // true if a Pin was made since the last lull
+	pinned bool // true if a Pin was made since the last reader gap
 
 	due      bool     // true if an attempt should begin as soon as it can succeed
 	urgent   bool     // true if an attempt skips its first stage
