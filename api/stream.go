@@ -128,7 +128,7 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, release := snapshot.UntilBurden(ctx)
+	ctx, release := snapshot.UntilMemoryNeeded(ctx)
 	defer release()
 	defer afterDone(ctx, s.out.w.interrupt)()
 	defer s.out.within(ctx)()

@@ -133,7 +133,7 @@ func (c *nameChecker) checkValue(d *wire.Decoder, s *wire.Shape) error {
 	if err != nil {
 		return err
 	}
-	return seen.checkMisnomers(s)
+	return seen.checkForeignNames(s)
 }
 
 // checkMember reads the next member of an object of shape s, and records it in seen.
@@ -158,8 +158,8 @@ func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape, seen *seenMemb
 	if err != nil {
 		return err
 	}
-	if c.strict && !wire.IsNull(value) && meantBy(unknown) != nil && !seen.hasMisnomer(unknown) {
-		seen.misnomers = append(seen.misnomers, unknown)
+	if c.strict && !wire.IsNull(value) && meantBy(unknown) != nil && !seen.hasForeignName(unknown) {
+		seen.foreignNames = append(seen.foreignNames, unknown)
 	}
 	return c.unknownMember(unknown, value, s)
 }
@@ -186,7 +186,7 @@ func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 //
 // Nested objects are checked more leniently, because programs often write back items that they have read, and
 // such items have extra fields. In a nested object, strict mode rejects only a name that looks like a
-// misspelling of a known field, or that takes the place of one (see checkMisnomers).
+// misspelling of a known field, or that takes the place of one (see checkForeignNames).
 func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.Shape) error {
 	var text string
 	if value.Kind() == '"' {
@@ -264,7 +264,7 @@ func resembles(name, known string) bool {
 func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
 
 // nearest returns the known name to suggest for an unknown name. It picks the first candidate that the
-// unknown name abbreviates or is a misnomer for, or else the candidate with the smallest edit distance.
+// unknown name abbreviates or is a foreign name for, or else the candidate with the smallest edit distance.
 func nearest(name string, names []string) string {
 	best, least := "", -1
 	for _, candidate := range names {

@@ -12,7 +12,7 @@
 //	write.go                       the idempotency key and the access rules of a write
 //	plan.go                        finds the matches of a write by filter before it is proposed
 //	read.go, stale.go              consistency levels of reads; whether the node is stale
-//	look.go                        reads that span several models
+//	readview.go                    reads that span several models
 //	state.go                       keys
 //	documents.go, docindex.go      documents and their index
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models

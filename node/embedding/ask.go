@@ -101,7 +101,7 @@ func (s *Service) answer(ctx context.Context, in *inquiry, r node.Read) (answer 
 		defer r.Meter.EndScan()
 	}
 	rank := func(ctx context.Context) error {
-		err := s.node.Look(ctx, node.Read{Continues: r.Linearizable, Observed: r.Observed}, in.capture)
+		err := s.node.ReadView(ctx, node.Read{Continues: r.Linearizable, Observed: r.Observed}, in.capture)
 		if err != nil || !in.isActive() {
 			return err
 		}

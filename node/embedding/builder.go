@@ -85,7 +85,7 @@ func (b *builder) run(ctx context.Context) error {
 // readReport returns the last report on x. It fails with errDropped if x has no vector collection.
 func (s *Service) readReport(ctx context.Context, x *index) (last report, err error) {
 	cluster, exists := s.node.ClusterID(), false
-	err = s.look(ctx, func(v *fsm.View) { last, exists = x.lastReport(v, cluster), x.exists(v) })
+	err = s.view(ctx, func(v *fsm.View) { last, exists = x.lastReport(v, cluster), x.exists(v) })
 	if err == nil && !exists {
 		err = errDropped
 	}

@@ -89,7 +89,7 @@ func (x *index) differenceTo(doc *document, has *holdings, results *providerResu
 func (s *Service) readHoldings(ctx context.Context, x *index, id string) (item *state.Item, has *holdings, err error) {
 	has = &holdings{points: map[string]string{}}
 	manifestKey, failureKey := x.manifestKey(id), x.failureKey(id)
-	err = s.look(ctx, func(v *fsm.View) {
+	err = s.view(ctx, func(v *fsm.View) {
 		item, has.manifest, has.failure = get(v, x.documentPrefix()+id), get(v, manifestKey), get(v, failureKey)
 	})
 	if err != nil {
@@ -98,7 +98,7 @@ func (s *Service) readHoldings(ctx context.Context, x *index, id string) (item *
 	m, _ := decode[manifest](has.manifest)
 	has.listed = m.Passages
 	for ids := range slices.Chunk(has.listed, lookups) {
-		err := s.look(ctx, func(v *fsm.View) {
+		err := s.view(ctx, func(v *fsm.View) {
 			for _, id := range ids {
 				if point, _, found := v.Vectors.Get(x.name, id, v.Time); found {
 					has.points[id] = point.Meta
@@ -213,7 +213,7 @@ func (s *Service) sweep(ctx context.Context, x *index, visit func(ids []string) 
 		for i, item := range items {
 			ids[i] = member(item.Value(), "id")
 		}
-		err := s.look(ctx, func(v *fsm.View) {
+		err := s.view(ctx, func(v *fsm.View) {
 			ids = slices.DeleteFunc(ids, func(id string) bool { return get(v, documents+id) != nil })
 		})
 		if err != nil {

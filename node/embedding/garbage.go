@@ -28,7 +28,7 @@ func (s *Service) collectGarbage(ctx context.Context) {
 func (s *Service) deleteOrphans(ctx context.Context) error {
 	var keys *state.Store
 	var collections []*vector.Reader
-	err := s.look(ctx, func(v *fsm.View) { keys, collections = v.State.Copy(), v.Vectors.Readers(v.Offset, v.Time) })
+	err := s.view(ctx, func(v *fsm.View) { keys, collections = v.State.Copy(), v.Vectors.Readers(v.Offset, v.Time) })
 	if err != nil {
 		return err
 	}

@@ -173,7 +173,7 @@ func (s *Service) readSourceItem(
 ) (item *state.Item, offset uint64, err error) {
 	r.Meter = nil // A scan that began here would include the wait for the provider.
 	key := sourceKey(collection)
-	err = s.node.Look(ctx, r, func(v *fsm.View, _ int64) { item, offset = get(v, key), v.Offset })
+	err = s.node.ReadView(ctx, r, func(v *fsm.View, _ int64) { item, offset = get(v, key), v.Offset })
 	return item, offset, err
 }
 

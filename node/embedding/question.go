@@ -83,7 +83,7 @@ func (s *Service) questionVector(ctx context.Context, x *index, text string) []f
 		last    report
 		stored  questionFailure
 	)
-	err := s.look(ctx, func(v *fsm.View) { last, stored = x.lastReport(v, cluster), x.lastQuestionFailure(v) })
+	err := s.view(ctx, func(v *fsm.View) { last, stored = x.lastReport(v, cluster), x.lastQuestionFailure(v) })
 	if err != nil || last.Error == errOtherModel.message {
 		return nil
 	}

@@ -81,7 +81,7 @@ func (b *builder) retractQuestionFailure(ctx context.Context) {
 }
 
 func (s *Service) readQuestionFailure(ctx context.Context, x *index) (stored questionFailure, err error) {
-	err = s.look(ctx, func(v *fsm.View) { stored = x.lastQuestionFailure(v) })
+	err = s.view(ctx, func(v *fsm.View) { stored = x.lastQuestionFailure(v) })
 	return stored, err
 }
 

@@ -126,7 +126,7 @@ func (s *Service) Stats() Stats {
 	}
 }
 
-// look calls fn with a view of this node's data. Writes wait for fn.
-func (s *Service) look(ctx context.Context, fn func(v *fsm.View)) error {
-	return s.node.Look(ctx, node.Read{}, func(v *fsm.View, _ int64) { fn(v) })
+// view calls fn with a view of this node's data. Writes wait for fn.
+func (s *Service) view(ctx context.Context, fn func(v *fsm.View)) error {
+	return s.node.ReadView(ctx, node.Read{}, func(v *fsm.View, _ int64) { fn(v) })
 }

@@ -163,7 +163,7 @@ func TestDocumentsTakeTurns(t *testing.T) {
 	f.restart()
 	f.ready()
 	var order []string
-	f.must(nil, f.look(f.ctx, func(v *fsm.View) {
+	f.must(nil, f.view(f.ctx, func(v *fsm.View) {
 		for _, meta := range v.Vectors.Readers(v.Offset, v.Time)[0].Metadata() {
 			order = append(order, member(meta, "id"))
 		}

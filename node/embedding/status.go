@@ -103,7 +103,7 @@ func (s *Service) statusOf(ctx context.Context, src *source, target uint64) (*St
 		}
 	}
 	current := false
-	err = s.look(ctx, func(v *fsm.View) { status.Offset, current = v.Offset, src.isCurrent(v) })
+	err = s.view(ctx, func(v *fsm.View) { status.Offset, current = v.Offset, src.isCurrent(v) })
 	if !current {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (s *Service) progressOf(ctx context.Context, x *index) (*Progress, error) {
 	if err := s.countFailures(ctx, x, p); err != nil {
 		return nil, err
 	}
-	err = s.look(ctx, func(v *fsm.View) {
+	err = s.view(ctx, func(v *fsm.View) {
 		if points, ok := v.Vectors.Reader(x.name, v.Offset, v.Time); ok {
 			p.Passages = points.Len()
 		}
@@ -166,7 +166,7 @@ func (s *Service) measureQueue(ctx context.Context, x *index, p *Progress) error
 		offset    uint64
 		documents *doc.Reader
 	)
-	err := s.look(ctx, func(v *fsm.View) {
+	err := s.view(ctx, func(v *fsm.View) {
 		last, offset = x.lastReport(v, cluster), v.Offset
 		documents = v.Docs.Reader(x.source.Collection, v.Offset, v.Time)
 	})

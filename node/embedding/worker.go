@@ -30,7 +30,7 @@ type control struct {
 func (s *Service) readControl(ctx context.Context) (*control, error) {
 	var c control
 	var items []*state.Item
-	err := s.look(ctx, func(v *fsm.View) {
+	err := s.view(ctx, func(v *fsm.View) {
 		c.offset, c.lease = v.Offset, get(v, leaseKey)
 		items = slices.Collect(v.State.All(sourcePrefix))
 	})

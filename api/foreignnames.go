@@ -7,7 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/wire"
 )
 
-// meantBy returns the optional fields for which name is a misnomer, that is, the name that other databases use. It
+// meantBy returns the optional fields for which name is a foreign name, that is, the name that other databases use. It
 // returns nil for any other name. Required fields need no entry, because a request without them fails anyway.
 func meantBy(name string) []string {
 	switch strings.ToLower(name) {
@@ -27,19 +27,19 @@ func meantBy(name string) []string {
 
 // seenMembers records the fields of one JSON object.
 type seenMembers struct {
-	known     uint64 // bit i is set if the object has a value other than null for Members[i] of its shape
-	misnomers []string
+	known        uint64 // bit i is set if the object has a value other than null for Members[i] of its shape
+	foreignNames []string
 }
 
-// hasMisnomer reports whether name has been recorded as a misnomer, in upper or lower case.
-func (m *seenMembers) hasMisnomer(name string) bool {
-	return slices.ContainsFunc(m.misnomers, func(seen string) bool { return strings.EqualFold(seen, name) })
+// hasForeignName reports whether name has been recorded as a foreign name, in upper or lower case.
+func (m *seenMembers) hasForeignName(name string) bool {
+	return slices.ContainsFunc(m.foreignNames, func(seen string) bool { return strings.EqualFold(seen, name) })
 }
 
-// checkMisnomers rejects an object of shape s that has a misnomer instead of a field, because the value would be
+// checkForeignNames rejects an object of shape s that has a foreign name instead of a field, because the value would be
 // lost. If the object has the proper field too, the other name is ordinary extra data.
-func (m *seenMembers) checkMisnomers(s *wire.Shape) error {
-	for _, name := range m.misnomers {
+func (m *seenMembers) checkForeignNames(s *wire.Shape) error {
+	for _, name := range m.foreignNames {
 		var meant uint64
 		for _, field := range meantBy(name) {
 			if i := slices.Index(s.Members, field); i >= 0 {

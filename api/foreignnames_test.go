@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestMisnomers checks that a strict request is refused if an element has another database's name for a field
+// TestForeignNames checks that a strict request is refused if an element has another database's name for a field
 // instead of the field itself.
-func TestMisnomers(t *testing.T) {
+func TestForeignNames(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	f.post("/v1/vector/v", `{"dim":1,"metric":"dot"}`)

@@ -7,10 +7,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
-// Look is a read of several models at one offset. It waits as r requires, and calls fn with a view of the store and
+// ReadView is a read of several models at one offset. It waits as r requires, and calls fn with a view of the store and
 // the time by which the read hides expired items. It does not apply r.Scope. Writes wait for fn, which should only
 // look up items or take readers.
-func (n *Node) Look(ctx context.Context, r Read, fn func(v *fsm.View, now int64)) error {
+func (n *Node) ReadView(ctx context.Context, r Read, fn func(v *fsm.View, now int64)) error {
 	clock, err := n.beginRead(ctx, r)
 	if err != nil {
 		return err
@@ -18,7 +18,7 @@ func (n *Node) Look(ctx context.Context, r Read, fn func(v *fsm.View, now int64)
 	return n.view(ctx, func(v *fsm.View) { fn(v, clock.now(v)) })
 }
 
-// Scan runs fn, an expensive read that uses Look, when it has its turn among the other searches. fn must check its
+// Scan runs fn, an expensive read that uses ReadView, when it has its turn among the other searches. fn must check its
 // context regularly. Reads are expected to cost the same if they have the same name and run similar queries.
 func (n *Node) Scan(
 	ctx context.Context, name string, r Read, fn func(context.Context) error, queries ...*vector.Query,
