@@ -133,12 +133,6 @@ func (r *Rebuilds) Excuses(request []Statement, err error, hasRow func(query str
 	return !t.setAside && slices.ContainsFunc(slices.Sorted(maps.Keys(t.copies)), replaces)
 }
 
-// IsKeyError reports whether err comes from a check of foreign keys.
-func IsKeyError(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "FOREIGN KEY constraint failed") ||
-		strings.Contains(err.Error(), "foreign key mismatch"))
-}
-
 // FilledQuery returns a query that has a row if the copy of a table has rows, or needs none.
 func FilledQuery(table, copied string) string {
 	return fmt.Sprintf("SELECT 'yes' WHERE EXISTS (SELECT 1 FROM %s) <= EXISTS (SELECT 1 FROM %s)", Quote(table), Quote(copied))

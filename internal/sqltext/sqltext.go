@@ -4,6 +4,7 @@
 //	sqltext.go     statements and tokens
 //	pragma.go      the names and values of pragmas
 //	savepoints.go  the stack of savepoints
+//	errors.go      the errors of SQLite that only their messages tell apart
 //	rebuild.go     the steps by which a connection replaces a table
 package sqltext
 

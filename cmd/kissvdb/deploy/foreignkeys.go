@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/sqlchange"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // keyCheck finds the violations of foreign keys that a transaction has added. An imported database may have had
@@ -144,7 +145,7 @@ func takeSurvey(ctx context.Context, q querier) (*survey, error) {
 	for _, table := range tables {
 		found, err := violationsOf(ctx, q, table.Name)
 		if isMismatch(err) {
-			found = []violation{{Table: table.Name, Key: mismatchText, Rows: 1, mismatch: err}}
+			found = []violation{{Table: table.Name, Key: mismatchKey, Rows: 1, mismatch: err}}
 		} else if err != nil {
 			return nil, err
 		}
@@ -194,9 +195,9 @@ func keyExpression(ctx context.Context, q querier, table string, id int) (string
 		strings.Join(values, ", "), sqlite3.QuoteIdentifier(table)), nil
 }
 
-// mismatchText is how SQLite reports a foreign key that it cannot enforce. There is no result code for that error.
-const mismatchText = "foreign key mismatch"
+// mismatchKey takes the place of the missing key if SQLite cannot enforce a foreign key.
+const mismatchKey = "(mismatch)"
 
 func isMismatch(err error) bool {
-	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), mismatchText)
+	return errors.Is(err, client.ErrSQLite) && sqltext.IsKeyMismatch(err)
 }

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/sqlchange"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // violatesKey reports whether SQLite has refused a statement because of a foreign key. Its message names neither the
 // tables nor the key.
 func violatesKey(err error) bool {
-	return isRefusal(err) && strings.Contains(err.Error(), "FOREIGN KEY constraint failed")
+	return isRefusal(err) && sqltext.IsKeyViolation(err)
 }
 
 // A keyError is the error of a script for which violatesKey is true. The node has rolled the whole script back.

@@ -10,16 +10,14 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/sqlchange"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // Most builds of SQLite take a double-quoted name for a string if no column has that name. The nodes refuse the first
 // such name, and only a database that accepts it can find the next one.
 
-// These are the parts of SQLite's messages that precede such a name.
-const (
-	quotedError = `no such column: "`
-	quotedLog   = "double-quoted string literal: "
-)
+// quotedLog precedes such a name in SQLite's log.
+const quotedLog = "double-quoted string literal: "
 
 // addedColumnAdvice replaces SQLite's advice to use single quotes if isDrizzleCopy is true. drizzle-kit also selects the
 // columns that the migration adds, and single quotes would store the name of such a column in every row.
@@ -40,7 +38,7 @@ func explainAddedColumn(message, sql string) string {
 // listQuotedStrings adds all double-quoted strings of the pending migrations to an error about one such string. It
 // returns other errors unchanged. stored is the schema before the migrations.
 func listQuotedStrings(ctx context.Context, cause error, stored schema, pending []*migration) error {
-	if !isRefusal(cause) || !strings.Contains(cause.Error(), quotedError) {
+	if !isRefusal(cause) || !sqltext.IsUnknownQuotedColumn(cause) {
 		return cause
 	}
 	var list []string

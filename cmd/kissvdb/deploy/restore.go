@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/internal/sqlchange"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // Some migrations expect a rebuild to empty the child tables, and insert their rows again. Protecting such a drop would
@@ -47,7 +48,7 @@ func (t *trials) explain(err error) error {
 		return t.fail(t.open[len(t.open)-1])
 	}
 	located, ok := errors.AsType[*positionError](err)
-	if !ok || t.hints[located.at] == "" || !strings.Contains(err.Error(), "UNIQUE") {
+	if !ok || t.hints[located.at] == "" || !sqltext.IsDuplicate(err) {
 		return err
 	}
 	return fmt.Errorf("%w: %s", err, t.hints[located.at])

@@ -5,8 +5,8 @@ import (
 	"io"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/bulk"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldump"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // TestKeepOrphans checks each way of importing SQL rows: the refusal of an orphan names the option, the option imports
@@ -48,7 +48,7 @@ func TestKeepOrphans(t *testing.T) {
 			expectText(t, report, "")
 			mustRun(t, c, migration)
 			expectText(t, selectText(t, c, "SELECT * FROM c"), "[9 1]")
-			if _, err := c.Script(t.Context(), "INSERT INTO c VALUES(8, 1)", nil); !bulk.ConcernsForeignKey(err) {
+			if _, err := c.Script(t.Context(), "INSERT INTO c VALUES(8, 1)", nil); !sqltext.IsKeyError(err) {
 				t.Errorf("a new orphan: %v", err)
 			}
 		})
@@ -66,7 +66,7 @@ func TestResumeKeepingOrphans(t *testing.T) {
 	const ring = "CREATE TABLE r(id INTEGER PRIMARY KEY, next REFERENCES r); INSERT INTO r VALUES(1, 2), (2, 9);"
 	file := writeFile(t, "a.db", sqliteBytes(t, ring+largeTable()))
 	im := Import{Client: startSQL(t), Into: "sql", File: file, Report: io.Discard}
-	if _, err := im.Run(t.Context()); !bulk.ConcernsForeignKey(err) {
+	if _, err := im.Run(t.Context()); !sqltext.IsKeyError(err) {
 		t.Fatal(err)
 	}
 	im.Resume, im.KeepOrphans = true, true

@@ -2,7 +2,8 @@ package bulk
 
 import (
 	"fmt"
-	"strings"
+
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // An orphan is a row that violates a foreign key. SQLite does not enforce foreign keys by default, so its files often
@@ -14,15 +15,9 @@ const UncheckedKeys = "PRAGMA foreign_keys=UNCHECKED"
 // DeferKeys is the statement that lets a request have orphans until its end.
 const DeferKeys = "PRAGMA defer_foreign_keys=ON"
 
-// ConcernsForeignKey reports whether err says that a foreign key is violated or cannot be enforced.
-func ConcernsForeignKey(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "FOREIGN KEY constraint failed") ||
-		strings.Contains(err.Error(), "foreign key mismatch"))
-}
-
 // SuggestKeepOrphans adds the name of the option to err if the option would have avoided it.
 func (w *Writer) SuggestKeepOrphans(err error) error {
-	if w.KeepOrphans || !ConcernsForeignKey(err) {
+	if w.KeepOrphans || !sqltext.IsKeyError(err) {
 		return err
 	}
 	return fmt.Errorf("%w; --keep-orphans accepts rows that violate a foreign key", err)

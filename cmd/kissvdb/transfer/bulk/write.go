@@ -24,6 +24,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // Concurrency is the number of concurrent requests when each row has to be written in a separate request.
@@ -175,7 +176,7 @@ func (w *batcher) write(ctx context.Context, rows []row.Row) error {
 				w.count(&rows[i], b.Keep && b.Results != nil && b.Results[i].RowsAffected == 0)
 			}
 			return nil
-		case sqldb.WasAborted(err), rows[0].NeedsOwnBatch() && ConcernsForeignKey(err):
+		case sqldb.WasAborted(err), rows[0].NeedsOwnBatch() && sqltext.IsKeyError(err):
 			w.Checkpoint.Aborted = append(w.Checkpoint.Aborted, key)
 			return errors.Join(fmt.Errorf("%s: %w", w.where(&rows[0]), err), w.Checkpoint.save())
 		case b.Keep && exists(err):

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/sqlchange"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // A virtualTable is the parsed definition of a virtual table. It is the zero value for any other object.
@@ -130,15 +131,13 @@ func fullTextSettings(ctx context.Context, db DB, obj Object) (settings []row.St
 	return settings, nil
 }
 
-var missingContent = regexp.MustCompile(`no such (table|column): `)
-
 // CanRebuild reports whether obj is a full-text table whose external content exists, with all its columns.
 func CanRebuild(ctx context.Context, db DB, obj Object) (bool, error) {
 	if ParseVirtual(obj.SQL).ExternalContent() == "" {
 		return false, nil
 	}
 	_, err := hasAnyRow(ctx, db, obj.Name)
-	if err != nil && missingContent.MatchString(err.Error()) {
+	if sqltext.IsUnknownName(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // A script that depends on the cluster's tables runs directly in the cluster. Foreign keys can be off only within one
@@ -72,7 +73,7 @@ type sender func(ctx context.Context, pragma string, script row.Reader) error
 func (l *Loader) sendAtomically(ctx context.Context, s *survey, send sender) error {
 	err := send(ctx, "", s.open(l.Input))
 	refused, ok := errors.AsType[*client.Error](err)
-	if !ok || !bulk.ConcernsForeignKey(err) {
+	if !ok || !sqltext.IsKeyError(err) {
 		return err
 	}
 	pragma := bulk.DeferKeys

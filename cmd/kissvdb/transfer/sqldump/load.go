@@ -21,6 +21,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/sqldb"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
 // The cluster runs a script more strictly than the sqlite3 shell does: it enforces foreign keys, allows no
@@ -340,5 +341,5 @@ var termInsert = regexp.MustCompile(`^INSERT INTO ("[^"]*")+\("term",`)
 // fillsVocabulary reports whether a statement has failed with err because it inserts into an fts5vocab table, as the
 // dumps of releases before 0.9 do. Nothing is lost, because that table derives its rows from a full-text table.
 func fillsVocabulary(sql string, err error) bool {
-	return strings.HasSuffix(err.Error(), " may not be modified") && termInsert.MatchString(sql)
+	return sqltext.IsReadOnlyTable(err) && termInsert.MatchString(sql)
 }
