@@ -65,7 +65,7 @@ func (c *ListChanges) Run(ctx context.Context, p *Program) error {
 	return c.withTemp(p, c.Source, func(cfg offline.Config) error {
 		var printErr error
 		err := offline.Log(ctx, cfg, c.Archive(c.Source), selection, func(change *offline.Change) bool {
-			if c.Drops && change.Dropped == nil || IsBookkeeping(string(change.Key), c.Prefix) {
+			if c.Drops && change.Dropped == nil || isBookkeeping(string(change.Key), c.Prefix) {
 				return true
 			}
 			printErr = printChange(out, change)

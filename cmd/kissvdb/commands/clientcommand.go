@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// clientCommand wraps a command from package commands, and adds the output and connection flags that all
+// clientCommand wraps a command that runs in a Session, and adds the output and connection flags that all
 // such commands share.
 type clientCommand[Command any] struct {
 	Command Command        `embed:""`
@@ -43,7 +43,7 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 		session.Client = cluster.Local()
 	}
 	if session.Out.Width > 0 && isTerminal(p.Stdin) {
-		session.Prompt = func() Prompt { return OpenPrompt(p.history()) }
+		session.Prompt = func() Prompt { return openPrompt(p.history()) }
 		session.Interruptible = func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return p.notifyContext(context.WithoutCancel(ctx), func(os.Signal) bool { return true }, os.Interrupt)
 		}

@@ -232,7 +232,7 @@ func collectionNames(ctx context.Context, node *client.Client, model string) (na
 			names = append(names, c.Name)
 		}
 	case "sql":
-		for row, err := range node.QueryRows(ctx, ListTables) {
+		for row, err := range node.QueryRows(ctx, listTables) {
 			var name, kind string
 			if err == nil && row.Scan(&name, &kind) == nil {
 				names = append(names, name)

@@ -21,8 +21,8 @@ var hints = map[client.Code]string{
 	client.ErrPayloadTooLarge:  "kissvdb import sends large files in parts",
 }
 
-// Explain returns the message of err, with a hint on what to do next.
-func Explain(err error) string {
+// explain returns the message of err, with a hint on what to do next.
+func explain(err error) string {
 	text := err.Error()
 	if errors.Is(err, client.ErrTransactionEnded) {
 		return text + "; nothing of the transaction is written"

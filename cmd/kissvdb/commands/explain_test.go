@@ -14,7 +14,7 @@ func TestExplain(t *testing.T) {
 		"not_enabled: set DOCSTORE_ENABLED=1":   {Code: client.ErrNotEnabled, Message: "set DOCSTORE_ENABLED=1"},
 		"insufficient_storage: " + shortage:     {Code: client.ErrInsufficientStorage, Message: shortage},
 	} {
-		if got := Explain(err); got != want {
+		if got := explain(err); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -13,8 +13,8 @@ type terminal struct {
 	history string // the path of the history file, or empty to save no history
 }
 
-// OpenPrompt opens a line editor on the process's terminal.
-func OpenPrompt(history string) Prompt {
+// openPrompt opens a line editor on the process's terminal.
+func openPrompt(history string) Prompt {
 	t := &terminal{State: liner.NewLiner(), history: history}
 	t.SetCtrlCAborts(true)
 	if file, err := os.Open(history); err == nil {

@@ -46,7 +46,7 @@ func (p *Program) Run(ctx context.Context) int {
 		// The subprocess has already reported its own error.
 		return failed.Status
 	}
-	p.report(ctx, strings.Join(strings.FieldsFunc(Explain(permission.Explain(err)), settings.IsControl), "; "))
+	p.report(ctx, strings.Join(strings.FieldsFunc(explain(permission.Explain(err)), settings.IsControl), "; "))
 	code := exitCode(verb, err)
 	if code == exitUnavailable && ctx.Err() != nil {
 		// The command was interrupted, which does not mean that the cluster is unavailable.

@@ -88,7 +88,7 @@ func (s *Session) shell(ctx context.Context) (err error) {
 			// Start a new line after the ^C that the terminal has echoed.
 			fmt.Fprintln(s.Stderr)
 		case err != nil:
-			fmt.Fprintln(s.Stderr, results.Printable(Explain(err)))
+			fmt.Fprintln(s.Stderr, results.Printable(explain(err)))
 		}
 		if s.tx != nil && errors.Is(err, client.ErrTransactionEnded) {
 			fmt.Fprintln(s.Stderr, "Type ROLLBACK; to go on.")
@@ -220,7 +220,7 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 	case ".quit", ".exit", ".q":
 		return errQuit
 	case ".tables":
-		return s.querySQL(ctx, ListTables, nil)
+		return s.querySQL(ctx, listTables, nil)
 	case ".schema":
 		return s.schema(ctx, argument)
 	case ".mode":
@@ -246,8 +246,8 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 // userTablesOnly is a condition that excludes the internal tables of SQLite and KissVDB.
 const userTablesOnly = " AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name <> '_kissvdb'"
 
-// ListTables is a query for the names and types of the user's tables and views.
-const ListTables = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')" +
+// listTables is a query for the names and types of the user's tables and views.
+const listTables = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')" +
 	userTablesOnly + " ORDER BY name"
 
 // schema prints the CREATE statements of a table, or of all tables if table is empty.

@@ -65,7 +65,7 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 		if err != nil {
 			return err
 		}
-		if IsBookkeeping(event.Key, c.Prefix) {
+		if isBookkeeping(event.Key, c.Prefix) {
 			continue
 		}
 		if c.First > 0 && event.Type == client.Progress && last == client.Progress {
@@ -91,9 +91,9 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 	return nil
 }
 
-// IsBookkeeping reports whether key is one of the nodes' own keys, and the user has not selected it by a prefix. Lists of
+// isBookkeeping reports whether key is one of the nodes' own keys, and the user has not selected it by a prefix. Lists of
 // changes leave them out, because the lease of the embedding alone would add a line every few seconds.
-func IsBookkeeping(key, prefix string) bool {
+func isBookkeeping(key, prefix string) bool {
 	return prefix == "" && access.IsBookkeeping(key)
 }
 

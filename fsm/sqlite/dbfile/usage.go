@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// RestartPages is the size of the WAL at which the store makes a reader gap between its readers (see package
+	// RestartPages is the size of the WAL at which the store makes a gap between its readers (see package
 	// readergap), so that the WAL restarts. Otherwise it would grow as long as there are writes.
 	RestartPages = 16000
 	// pageEntryBytes is the approximate memory that an in-memory database needs for each page beside its content.
