@@ -121,3 +121,9 @@ func FuzzText(f *testing.F) {
 		}
 	})
 }
+
+// Statements returns the statements of t, with NULL for each parameter. The caller must not modify the bytes of the SQL.
+func (t *Text) Statements() []record.SQLStatement {
+	null := func(string) (record.SQLValue, bool) { return record.SQLValue{}, true }
+	return slices.Collect(t.statements(null))
+}

@@ -129,12 +129,6 @@ func (t *Text) Writes() bool {
 	})
 }
 
-// Statements returns the statements of t, with NULL for each parameter. The caller must not modify the bytes of the SQL.
-func (t *Text) Statements() []record.SQLStatement {
-	null := func(string) (record.SQLValue, bool) { return record.SQLValue{}, true }
-	return slices.Collect(t.statements(null))
-}
-
 // statements yields the statements of t. values must have a value for the name of each parameter, without its prefix.
 func (t *Text) statements(values syntax.NamedValues) iter.Seq[record.SQLStatement] {
 	return func(yield func(record.SQLStatement) bool) {

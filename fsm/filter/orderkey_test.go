@@ -29,7 +29,7 @@ func TestOrderKeyTwin(t *testing.T) {
 		}
 		x, y := doc(), doc()
 		keyX, keyY := by.AppendOrderKey(nil, "x", x), OrderOf(by.Fields()).AppendOrderKey(nil, "y", y)
-		got, want := bytes.Compare(keyX, keyY), cmp.Compare(by.Compare(by.Place("x", x), by.Place("y", y)), 0)
+		got, want := bytes.Compare(keyX, keyY), cmp.Compare(by.Compare(by.AppendPlace(nil, "x", x), by.AppendPlace(nil, "y", y)), 0)
 		if got != want && (got != 0 || len(keyX) != MaxOrderKey) {
 			t.Fatalf("by %s, the keys of %s and %s compare as %d, want %d", by, x, y, got, want)
 		}

@@ -173,11 +173,6 @@ func (s *Sort) SetScore(place Place, score float64) {
 	}
 }
 
-// Place returns the sort key of a document in a newly allocated slice.
-func (s *Sort) Place(id, doc string) Place {
-	return s.AppendPlace(make(Place, 0, len(s.fields)), id, doc)
-}
-
 func newPlaceValue(value string) placeValue {
 	switch kindOf(value) {
 	case kindNull:

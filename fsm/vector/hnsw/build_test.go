@@ -208,8 +208,8 @@ func TestParams(t *testing.T) {
 		p := Params{Dim: 8, Metric: sq8.Cosine, M: c.m, EfConstruction: c.ef}
 		g := mustBuild(t, p, nil, rowNumbers(0, 200), w.base, Workers{})
 		checkRows(t, g, rowNumbers(0, 200))
-		if g.Dim() != 8 || g.Len() != 200 || g.Bytes() < 200*int64(g.Quantizer().Stride()) {
-			t.Errorf("dimension %d, %d nodes, %d bytes", g.Dim(), g.Len(), g.Bytes())
+		if g.params.Dim != 8 || g.Len() != 200 || g.Bytes() < 200*int64(g.Quantizer().Stride()) {
+			t.Errorf("dimension %d, %d nodes, %d bytes", g.params.Dim, g.Len(), g.Bytes())
 		}
 		if recall := w.recall(g, 64, topK); recall < c.floor {
 			t.Errorf("%+v: recall %.4f", p, recall)
@@ -218,7 +218,7 @@ func TestParams(t *testing.T) {
 	// An extended graph keeps its parameters.
 	g := mustBuild(t, Params{Dim: 8, Metric: sq8.Cosine, M: 5}, nil, rowNumbers(0, 100), w.base, Workers{})
 	g = mustBuild(t, Params{}, g, rowNumbers(100, 100), w.base, Workers{})
-	if g.params.M != 5 || g.Dim() != 8 {
+	if g.params.M != 5 || g.params.Dim != 8 {
 		t.Errorf("parameters became %+v", g.params)
 	}
 }

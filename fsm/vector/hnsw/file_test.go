@@ -74,7 +74,7 @@ func TestFile(t *testing.T) {
 // sameAnswers checks that two graphs have the same content and return the same results.
 func sameAnswers(t *testing.T, g, read *Graph) {
 	t.Helper()
-	if read.Len() != g.Len() || read.Dim() != g.Dim() || read.params != g.params || !slices.Equal(read.Outliers(), g.Outliers()) {
+	if read.Len() != g.Len() || read.params.Dim != g.params.Dim || read.params != g.params || !slices.Equal(read.Outliers(), g.Outliers()) {
 		t.Errorf("%d nodes, outliers %v, %+v", read.Len(), read.Outliers(), read.params)
 	}
 	for node := range uint32(g.Len()) {
@@ -84,7 +84,7 @@ func sameAnswers(t *testing.T, g, read *Graph) {
 			t.Errorf("node %d has row %d, it had %d", node, read.Row(node), row)
 		}
 	}
-	w := dotCorpus(23, 1, g.Dim())
+	w := dotCorpus(23, 1, g.params.Dim)
 	odd := func(row uint32) bool { return row%2 == 1 }
 	for i := range w.queries.Len() {
 		query := w.queries.at(i)

@@ -28,7 +28,7 @@ func FuzzDecode(f *testing.F) {
 		if !bytes.Equal(encoded(t, g), data) {
 			t.Error("the decoded value encodes differently")
 		}
-		if g.Dim() > 64 || g.params.EfConstruction > 1000 {
+		if g.params.Dim > 64 || g.params.EfConstruction > 1000 {
 			return
 		}
 		useAll(t, g, w)
@@ -38,8 +38,8 @@ func FuzzDecode(f *testing.F) {
 // useAll runs every operation on a graph. It checks only that none panics: a forged graph may
 // find nothing.
 func useAll(t *testing.T, g *Graph, w *corpus) {
-	query := make([]float32, padded(g.Dim()))
-	copy(query, w.queries.at(0)[:min(g.Dim(), 3)])
+	query := make([]float32, padded(g.params.Dim))
+	copy(query, w.queries.at(0)[:min(g.params.Dim, 3)])
 	odd := func(row uint32) bool { return row%2 == 1 }
 	var nodes []uint32
 	for row := range uint32(tinyRows) {
@@ -56,9 +56,9 @@ func useAll(t *testing.T, g *Graph, w *corpus) {
 	r := g.Renumber(func(row uint32) (uint32, bool) { return row / 2, row%2 == 0 })
 	r.Search(&Search{Vector: query, Ef: 10}, nil)
 
-	rows := newTable(tinyRows, g.Dim())
+	rows := newTable(tinyRows, g.params.Dim)
 	for row := range tinyRows {
-		copy(rows.at(row)[:g.Dim()], w.base.at(row)[:3])
+		copy(rows.at(row)[:g.params.Dim], w.base.at(row)[:3])
 	}
 	var more []uint32
 	for row := range uint32(tinyRows / 2) {

@@ -77,9 +77,6 @@ type Graph struct {
 // Len returns the number of nodes.
 func (g *Graph) Len() int { return len(g.rows) }
 
-// Dim returns the dimension of the vectors.
-func (g *Graph) Dim() int { return g.params.Dim }
-
 // Row returns the row that node represents, or None if the node is a tombstone.
 func (g *Graph) Row(node uint32) uint32 { return g.rows[node] }
 
