@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// A checkpoint records the progress of an import. It is stored next to the input file
+// A Checkpoint records the progress of an import. It is stored next to the input file
 // until the import is complete.
-type checkpoint struct {
+type Checkpoint struct {
 	Result
 	Into     string
 	Size     int64 // the size of the input file
@@ -39,11 +39,11 @@ type checkpoint struct {
 }
 
 // NewCheckpoint returns a checkpoint at the first row. It is not saved until Attach gives it a file.
-func NewCheckpoint() *checkpoint { return &checkpoint{Key: keyPrefix + rand.Text()} }
+func NewCheckpoint() *Checkpoint { return &Checkpoint{Key: keyPrefix + rand.Text()} }
 
 // Attach stores the checkpoint next to the input file at path, which origin describes. origin is nil for a stream.
 // If resume is set, attach continues from the checkpoint that is there, which must have the same options.
-func (c *checkpoint) Attach(path string, origin fs.FileInfo, resume bool) error {
+func (c *Checkpoint) Attach(path string, origin fs.FileInfo, resume bool) error {
 	if origin == nil {
 		if resume {
 			return usage.Invalid("--resume", "needs a file: standard input cannot be read again")
@@ -58,7 +58,7 @@ func (c *checkpoint) Attach(path string, origin fs.FileInfo, resume bool) error 
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var last checkpoint
+	var last Checkpoint
 	if err == nil {
 		err = json.Unmarshal(text, &last)
 	}
@@ -81,13 +81,13 @@ const keyPrefix = "import-"
 
 // IDPrefix returns the prefix of the ids that the import generates. A resumed import uses the same prefix,
 // so that a row that is sent again replaces its earlier copy instead of being duplicated.
-func (c *checkpoint) IDPrefix() string {
+func (c *Checkpoint) IDPrefix() string {
 	return fmt.Sprintf("%.12s", strings.ToLower(strings.TrimPrefix(c.Key, keyPrefix)))
 }
 
 // save replaces the checkpoint file. In a read-only directory it does nothing, and the
 // import cannot be resumed.
-func (c *checkpoint) save() error {
+func (c *Checkpoint) save() error {
 	if c.path == "" {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (c *checkpoint) save() error {
 }
 
 // Remove deletes the checkpoint file, once the import is complete.
-func (c *checkpoint) Remove() error {
+func (c *Checkpoint) Remove() error {
 	if c.path == "" {
 		return nil
 	}

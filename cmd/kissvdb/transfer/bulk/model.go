@@ -112,7 +112,7 @@ const (
 	DocumentPrefix = "doc:"
 )
 
-// Documents implements the model interface for a document collection. Each row is one document.
+// Documents implements Model for a document collection. Each row is one document.
 type Documents struct{ Name string }
 
 // Prepare implements Model.
@@ -174,7 +174,7 @@ func documentMembers(doc []byte) []row.Member {
 	return members
 }
 
-// Statements implements the model interface for the whole SQL database. Each "row" of this model is one
+// Statements implements Model for the whole SQL database. Each "row" of this model is one
 // statement of an SQL dump.
 type Statements struct{}
 

@@ -34,7 +34,7 @@ const Concurrency = 32
 type Writer struct {
 	Client     *client.Client
 	Model      Model
-	Checkpoint *checkpoint // receives the counts, and tells which rows an earlier run has written
+	Checkpoint *Checkpoint // receives the counts, and tells which rows an earlier run has written
 	// Unit is the word that precedes a row's position in messages, such as "line", "row" or "statement".
 	Unit     string
 	Notes    io.Writer // receives warnings, and a line for each rejected row
@@ -204,7 +204,7 @@ func (w *batcher) write(ctx context.Context, rows []row.Row) error {
 }
 
 // nextKey increments w.attempts and returns the idempotency key for the next transaction. It skips the keys
-// in checkpoint.Aborted.
+// in Checkpoint.Aborted.
 func (w *batcher) nextKey() string {
 	for {
 		w.attempts++

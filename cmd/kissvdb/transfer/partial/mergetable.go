@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
-// mergeTable implements the model interface for one table that a merge copies. Each row carries its column
+// mergeTable implements bulk.Model for one table that a merge copies. Each row carries its column
 // values. The id of a row is its primary key, formatted as text.
 type mergeTable struct {
 	bulk.Statements

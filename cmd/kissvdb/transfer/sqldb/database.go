@@ -49,7 +49,7 @@ func WasAborted(err error) bool {
 	return errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), sqlite.ErrAborted.Message)
 }
 
-// Cluster implements the database interface by querying a running cluster.
+// Cluster implements DB by querying a running cluster.
 type Cluster struct{ Client *client.Client }
 
 // Query implements DB.

@@ -13,15 +13,15 @@ func withoutRowid(name string) string {
 	return "EXISTS (SELECT 1 FROM pragma_index_info(" + name + "))"
 }
 
-// A tableRowid tells how SQL can access the rowid of an ordinary table.
-type tableRowid struct {
+// A Rowid tells how SQL can access the rowid of an ordinary table.
+type Rowid struct {
 	name    string // empty if the table has no rowid, or if its columns take all three names of the rowid
 	aliased bool   // whether the table has an INTEGER PRIMARY KEY
 	Keyed   bool   // whether the table has any primary key
 }
 
 // HiddenName returns the name of the rowid, or "" if the rowid is also a column.
-func (r tableRowid) HiddenName() string {
+func (r Rowid) HiddenName() string {
 	if r.aliased {
 		return ""
 	}
@@ -29,8 +29,8 @@ func (r tableRowid) HiddenName() string {
 }
 
 // ReadRowids describes the rowid of each table. It needs only one query.
-func ReadRowids(ctx context.Context, db DB, tables ...string) (map[string]tableRowid, error) {
-	rowids := map[string]tableRowid{}
+func ReadRowids(ctx context.Context, db DB, tables ...string) (map[string]Rowid, error) {
+	rowids := map[string]Rowid{}
 	if len(tables) == 0 {
 		return rowids, nil
 	}
@@ -49,7 +49,7 @@ func ReadRowids(ctx context.Context, db DB, tables ...string) (map[string]tableR
 		if err != nil {
 			return nil, err
 		}
-		rowids[row.Unquote(r[0])] = tableRowid{name: row.Unquote(r[1]), aliased: string(r[2]) == "1", Keyed: string(r[3]) == "1"}
+		rowids[row.Unquote(r[0])] = Rowid{name: row.Unquote(r[1]), aliased: string(r[2]) == "1", Keyed: string(r[3]) == "1"}
 	}
 	return rowids, nil
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/sqltext"
 )
 
-// A virtualTable is the parsed definition of a virtual table. It is the zero value for any other object.
-type virtualTable struct {
+// A VirtualTable is the parsed definition of a virtual table. It is the zero value for any other object.
+type VirtualTable struct {
 	module  string            // in lower case
 	options map[string]string // the options of a full-text table
 }
@@ -31,7 +31,7 @@ func IsVirtual(sql string) bool { return createVirtual.MatchString(sql) }
 var fullTextOptions = []string{"content", "contentless_delete", "contentless_unindexed", "columnsize"}
 
 // ParseVirtual parses a statement of sqlite_schema.
-func ParseVirtual(sql string) (v virtualTable) {
+func ParseVirtual(sql string) (v VirtualTable) {
 	if !IsVirtual(sql) {
 		return v
 	}
@@ -54,20 +54,20 @@ func ParseVirtual(sql string) (v virtualTable) {
 	return v
 }
 
-func (v virtualTable) isFullText() bool { return v.module == "fts5" }
+func (v VirtualTable) isFullText() bool { return v.module == "fts5" }
 
 // ExternalContent returns the table or view whose rows a full-text table indexes, or "" if there is none.
-func (v virtualTable) ExternalContent() string { return v.options["content"] }
+func (v VirtualTable) ExternalContent() string { return v.options["content"] }
 
 // isOnlyIndex reports whether v is a full-text table that is contentless or has external content.
-func (v virtualTable) isOnlyIndex() bool {
+func (v VirtualTable) isOnlyIndex() bool {
 	_, ok := v.options["content"]
 	return ok
 }
 
 // unusedShadows returns the suffixes of the shadow tables that v does without. An ordinary table can have such a name,
 // but SQLite takes it for a shadow table, and closes it to writes once v exists.
-func (v virtualTable) unusedShadows() (suffixes []string) {
+func (v VirtualTable) unusedShadows() (suffixes []string) {
 	if v.isOnlyIndex() && v.options["contentless_unindexed"] != "1" {
 		suffixes = append(suffixes, "_content")
 	}
