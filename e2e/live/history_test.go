@@ -3,17 +3,46 @@ package live
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// A result has either the columns and rows of a query as JSON, or the message of its error.
+const (
+	// maxBytes limits the results of a connection together.
+	maxBytes = 1 << 20
+	// tooLarge is the message with which a live query refuses too many rows or bytes.
+	tooLarge = "the results of a live query may have 10000 rows each and 1 MiB together: " +
+		"ask for fewer columns, or for fewer rows with LIMIT"
+	// tooLargeForQuery begins the message of an ordinary query for such a result. Other errors have the code
+	// SQLITE_TOOBIG too.
+	tooLargeForQuery = "the query returns more than 10000 rows or 4 MiB"
+)
+
+// A result has either the columns and rows of a query as JSON, or the message of its error. The JSON is as long as in an
+// event.
 type result struct{ rows, failure string }
 
 // A state has the result of every query of a run at one offset.
 type state struct {
 	offset  uint64
 	results []result
+}
+
+// forConnection returns the results that a connection with the given queries must get. The query whose result exceeds
+// maxBytes, together with the results before it, fails.
+func (s state) forConnection(queries []int) []result {
+	results := make([]result, len(queries))
+	room := maxBytes
+	for i, query := range queries {
+		results[i] = s.results[query]
+		size := len(results[i].rows)
+		if 0 <= room && room < size {
+			results[i] = result{failure: tooLarge}
+		}
+		room -= size
+	}
+	return results
 }
 
 // A history has a state for each offset at which a transaction has ended, in ascending order.
@@ -40,7 +69,9 @@ func (r *run) observe() {
 }
 
 func (r *run) resultOf(rows *client.Rows) result {
-	text, err := json.Marshal(rows)
-	r.must(err)
-	return result{rows: string(text)}
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	r.must(encoder.Encode(rows))
+	return result{rows: strings.TrimSuffix(text.String(), "\n")}
 }

@@ -25,7 +25,11 @@ func TestMain(m *testing.M) { testenv.Main(m, 2) }
 
 // TestResults checks live queries on one node, whose connections may never break.
 func TestResults(t *testing.T) {
-	forSeeds(t, 2, func(t *testing.T, seed uint64) { start(t, seed, oneNode).rounds(30) })
+	forSeeds(t, 2, func(t *testing.T, seed uint64) {
+		r := start(t, seed, oneNode)
+		r.rounds(28)
+		r.personalize()
+	})
 }
 
 // TestResultsInMemory is like TestResults for a node whose database has no file, and therefore no WAL.
@@ -72,8 +76,8 @@ type run struct {
 	counts        struct{ writes, refused, results, errors, breaks int }
 }
 
-// start starts a cluster, creates the schema of the seed, and subscribes to its queries.
-func start(t *testing.T, seed uint64, s setup) *run {
+// startEmpty starts a cluster without tables.
+func startEmpty(t *testing.T, seed uint64, s setup) *run {
 	r := &run{t: t, random: rand.New(rand.NewPCG(seed, 1)), logs: map[string]*nodeLog{}}
 	rules, err := grammar.Parse(os.DirFS("testdata"))
 	r.must(err)
@@ -86,7 +90,12 @@ func start(t *testing.T, seed uint64, s setup) *run {
 	r.db, err = client.Open(client.Config{Endpoints: []string{r.nodes[0].URL}, APIKey: apiKey, WaitForNodes: true})
 	r.must(err)
 	t.Cleanup(r.finish)
+	return r
+}
 
+// start starts a cluster, creates the schema of the seed, and subscribes to its queries.
+func start(t *testing.T, seed uint64, s setup) *run {
+	r := startEmpty(t, seed, s)
 	r.must(r.writeBatch(r.db, r.generate("schema")))
 	r.generateQueries()
 	r.observe()
@@ -119,6 +128,19 @@ func (r *run) rounds(n int) {
 			r.write()
 		}
 		choose(r.random, r.subscriptions).close()
+		r.settle()
+	}
+}
+
+// personalize gives every call a text whose runs the users share, and then a text that depends on the user. No connection
+// closes in between, so each has to leave the runs of the other user.
+func (r *run) personalize() {
+	for _, text := range []string{"SELECT :n AS shared", "SELECT :_sub AS personal"} {
+		sql := fmt.Sprintf("REPLACE INTO kissvdb_statements SELECT 'app', 'c' || value, '%s' || value FROM generate_series(1, %d)",
+			text, calls)
+		r.tracef("%s;", sql)
+		r.must(r.writeBatch(r.db, []string{sql}))
+		r.observe()
 		r.settle()
 	}
 }

@@ -1,7 +1,6 @@
 package live
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -13,9 +12,6 @@ import (
 )
 
 const apiKey = "a key of more than thirty-two bytes"
-
-// tooLarge ends the message with which a live query refuses too many rows. An ordinary query has another message.
-const tooLarge = "ask for fewer columns, or for fewer rows with LIMIT"
 
 const (
 	plainQueries = 32
@@ -100,11 +96,12 @@ func (r *run) evaluate(db *client.Client, q query) result {
 		q.SQL, q.Params = texts[0].SQL, []any{client.Named{"n": 1, "_sub": fmt.Sprint(q.user)}}
 	}
 	rows, err := db.Query(r.t.Context(), q.SQL, q.Params...)
-	if e, ok := errors.AsType[*client.Error](err); ok && e.SQLiteCode == "SQLITE_TOOBIG" {
-		return result{failure: tooLarge}
+	if err == nil {
+		return r.resultOf(rows)
 	}
-	if err != nil {
-		return result{failure: r.refusal(err)}
+	failure := r.refusal(err)
+	if strings.HasPrefix(failure, tooLargeForQuery) {
+		failure = tooLarge
 	}
-	return r.resultOf(rows)
+	return result{failure: failure}
 }

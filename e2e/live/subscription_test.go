@@ -38,7 +38,7 @@ type subscription struct {
 // the victim.
 func (s *subscription) catchUp() {
 	latest := s.history.latest()
-	fails := slices.ContainsFunc(s.picked, func(i int) bool { return latest.results[i].failure != "" })
+	fails := slices.ContainsFunc(latest.forConnection(s.picked), func(r result) bool { return r.failure != "" })
 	for {
 		switch {
 		case s.stream == nil && fails:
@@ -68,7 +68,7 @@ func (s *subscription) open() (err error) {
 	bearer.Key = s.token
 	s.stream, err = bearer.Live(ctx, query, map[string]any{"statements": statements})
 	if f, ok := errors.AsType[*harness.Failure](err); ok && f.Status != http.StatusServiceUnavailable {
-		s.checkFailure(f.Message, s.picked...)
+		s.checkFailure(f.Message, anyStatement)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (s *subscription) receive() {
 			Operation int
 		}
 		s.must(json.Unmarshal(event.Data, &failure))
-		s.checkFailure(failure.Message, s.picked[failure.Operation])
+		s.checkFailure(failure.Message, failure.Operation)
 		s.close()
 	default:
 		s.t.Fatalf("unexpected event: %s", event.Raw)
@@ -141,12 +141,16 @@ func (s *subscription) checkResults(data []byte) {
 	s.counts.results += len(s.results)
 }
 
-// checkFailure checks that one of the given queries has failed with this message since the latest event.
-func (s *subscription) checkFailure(message string, queries ...int) {
+// anyStatement stands for the statement of an error that names none.
+const anyStatement = -1
+
+// checkFailure checks that the statement with the given index has failed with this message since the latest event.
+func (s *subscription) checkFailure(message string, statement int) {
 	s.counts.errors++
 	for _, state := range s.history.from(s.offset) {
-		for _, i := range queries {
-			if failure := state.results[i].failure; failure != "" && strings.HasSuffix(message, failure) {
+		for i, want := range state.forConnection(s.picked) {
+			named := statement == i || statement == anyStatement
+			if named && want.failure != "" && strings.HasSuffix(message, want.failure) {
 				return
 			}
 		}
@@ -156,10 +160,10 @@ func (s *subscription) checkFailure(message string, queries ...int) {
 
 // diff describes the first result of s that differs from want, or returns "".
 func (s *subscription) diff(want state) string {
-	for i, query := range s.picked {
-		if s.results[i] != want.results[query] {
+	for i, wanted := range want.forConnection(s.picked) {
+		if s.results[i] != wanted {
 			return fmt.Sprintf("%v\nlive at offset %d:  %v\nquery at offset %d: %v",
-				s.queries[query], s.offset, s.results[i], want.offset, want.results[query])
+				s.queries[s.picked[i]], s.offset, s.results[i], want.offset, wanted)
 		}
 	}
 	return ""

@@ -70,7 +70,7 @@ var liveMutations = []mutation{
 		file:   "node/livequery/statement.go",
 		old:    "return r.key == s.key && (",
 		new:    "return (",
-		by:     test("node/livequery", "TestUsersStopSharingWhenTheTextBecomesPersonal"), says: "user 2 has the results [1]",
+		by:     test("e2e/live", "TestResults"), says: "differs from the query at its offset: {{CALL",
 	},
 	{
 		name:   "live-reuses-old-result",
