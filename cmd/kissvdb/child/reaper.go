@@ -35,8 +35,7 @@ func startReaper() *reaper {
 }
 
 // watch tells the reaper which process to terminate. As in kill(2), a negative target names a process
-// group. If this process is killed between the start of the subprocess and this call, the subprocess gets only the
-// parent-death signal.
+// group.
 func (r *reaper) watch(target int) {
 	if r != nil {
 		fmt.Fprintln(r.input, target)

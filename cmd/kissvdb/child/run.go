@@ -70,6 +70,8 @@ func (p Parent) Run(ctx context.Context, sub Subprocess) error {
 	}
 	reaper := startReaper()
 	defer reaper.stop()
+	launcher := insertLauncher(cmd)
+	defer launcher.close()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -78,6 +80,9 @@ func (p Parent) Run(ctx context.Context, sub Subprocess) error {
 		target = -target
 	}
 	reaper.watch(target)
+	if err := launcher.release(); err != nil {
+		return err
+	}
 	// The error is ignored because the subprocess may just have exited.
 	send := func(s syscall.Signal) { _ = syscall.Kill(target, s) }
 	exited := make(chan error, 1)

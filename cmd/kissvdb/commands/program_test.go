@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
@@ -22,6 +23,7 @@ import (
 const asProgram = "KISSVDB_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
+	child.Launch()
 	// Keep tests from asking the EC2 metadata service for credentials.
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	if how := os.Getenv(asFailingProgram); how != "" {

@@ -2,43 +2,163 @@ package commands
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
+// stubbornScript prints a line from a child that ignores SIGTERM.
+const stubbornScript = `(trap '' TERM; echo; exec sleep 40); true`
+
 // TestKilledLockEndsItsProgram checks that killing "kissvdb lock" also ends the shell that it runs, and a
-// child of that shell that ignores SIGTERM. The output pipe closes only when both have exited.
+// child of that shell that ignores SIGTERM.
 func TestKilledLockEndsItsProgram(t *testing.T) {
 	t.Parallel()
-	_, port := serveOnFreePort(t, "--logs", "error")
-	read, write, err := os.Pipe()
+	holder, out := startLock(t, "sh", "-c", stubbornScript)
+	killAndAwaitProgram(t, holder, out)
+}
+
+// TestLockKilledAtTheStart is like TestKilledLockEndsItsProgram, but "kissvdb lock" does nothing more once the kernel has
+// begun to load its program.
+func TestLockKilledAtTheStart(t *testing.T) {
+	t.Parallel()
+	program := writeProgram(t, "#!/bin/sh\n"+stubbornScript)
+	// A lease holds up the exec of the file until the lease ends.
+	leased, err := os.Open(program)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer read.Close()
-	const script = `trap : USR1; (trap '' TERM; trap 'echo; exec sleep 40' USR1; echo; sleep 40 & wait); true`
-	holder := process(t, nil, write, "lock", "l", "--port", port, "--", "sh", "-c", script)
-	write.Close()
-	lines := bufio.NewReader(read)
-	awaitLine := func() {
-		t.Helper()
-		if line, err := lines.ReadString('\n'); line != "\n" {
-			t.Fatal(line, err)
-		}
+	defer leased.Close()
+	if _, err := unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		t.Skip("this machine has no file leases: ", err)
 	}
-	awaitLine()
-	// The program can print before the reaper knows it. Signals are forwarded only after that.
-	send(t, holder, syscall.SIGUSR1)
-	awaitLine()
-	send(t, holder, syscall.SIGKILL)
-	_ = holder.Wait() // the error only reports that the process was killed
-	if err := read.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
+	holder, out := startLock(t, program)
+	testenv.Eventually(t, "the exec of the program", func() bool {
+		lease, err := unix.FcntlInt(leased.Fd(), unix.F_GETLEASE, 0)
+		return err == nil && lease != unix.F_WRLCK
+	})
+	// Each thread gets its own signal, because a signal for the process may reach the threads late.
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", holder.Process.Pid))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.ReadAll(read); err != nil {
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		_ = unix.Tgkill(holder.Process.Pid, id, unix.SIGSTOP) // The thread may have exited.
+	}
+	if _, err := unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_UNLCK); err != nil {
+		t.Fatal(err)
+	}
+	killAndAwaitProgram(t, holder, out)
+}
+
+// TestLockLeavesNoTrace checks that a program gets the environment and the open files of "kissvdb lock" and no others, and
+// leads its process group.
+func TestLockLeavesNoTrace(t *testing.T) {
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error")
+	environ := []string{
+		asProgram + "=1", "AWS_EC2_METADATA_DISABLED=true", // TestMain sets the second variable.
+		"PATH=" + os.Getenv("PATH"), "no name for a shell=a\nb", "IFS=x", "PWD=/nowhere",
+	}
+	inherited, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inherited.Close()
+	run := func(args ...string) string {
+		t.Helper()
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Env, cmd.ExtraFiles = environ, []*os.File{inherited, inherited, nil, inherited}
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %v: %s", args, err, out)
+		}
+		return string(out)
+	}
+	locked := func(args ...string) string {
+		t.Helper()
+		return run(slices.Concat([]string{os.Args[0], "lock", "l", "--port", port, "--"}, args)...)
+	}
+	if got, want := locked("env"), run("env")+"KISSVDB_FENCING_TOKEN=1\n"; got != want {
+		t.Errorf("the environment is %q, want %q", got, want)
+	}
+	if got, want := locked("ls", "/proc/self/fd"), run("ls", "/proc/self/fd"); got != want {
+		t.Errorf("the open files are %q, want %q", got, want)
+	}
+	if stat := strings.Fields(locked("cat", "/proc/self/stat")); stat[4] != stat[0] {
+		t.Errorf("process %s is in the group %s", stat[0], stat[4])
+	}
+}
+
+// TestLockCannotExec checks the error for a program that exists, but that the kernel refuses.
+func TestLockCannotExec(t *testing.T) {
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error")
+	for text, reason := range map[string]string{"true": "exec format error", "#!/nowhere": "no such file or directory"} {
+		program := writeProgram(t, text)
+		want := fmt.Sprintf("kissvdb: fork/exec %s: %s\n", program, reason)
+		(&call{args: []string{"lock", "l", "--", program}, code: exitError, stderr: want}).check(t, port)
+	}
+}
+
+// writeProgram returns the path of an executable file with the given text.
+func writeProgram(t *testing.T, text string) string {
+	t.Helper()
+	// Block forks: a child process would keep the file open for writing until it calls exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	// t.TempDir may be on /dev/shm, which containers mount with noexec.
+	dir, err := os.MkdirTemp("", "program")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	path := filepath.Join(dir, "program")
+	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// startLock starts "kissvdb lock" with a command, and returns the read end of their output.
+func startLock(t *testing.T, command ...string) (holder *exec.Cmd, out *os.File) {
+	t.Helper()
+	_, port := serveOnFreePort(t, "--logs", "error")
+	out, write, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { out.Close() })
+	defer write.Close()
+	return process(t, nil, write, append([]string{"lock", "l", "--port", port, "--"}, command...)...), out
+}
+
+// killAndAwaitProgram kills holder as soon as stubbornScript has printed its line. The output closes only when the script
+// and its child have exited.
+func killAndAwaitProgram(t *testing.T, holder *exec.Cmd, out *os.File) {
+	t.Helper()
+	if line, err := bufio.NewReader(out).ReadString('\n'); line != "\n" {
+		t.Fatal(line, err)
+	}
+	send(t, holder, syscall.SIGKILL)
+	_ = holder.Wait() // the error only reports that the process was killed
+	if err := out.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadAll(out); err != nil {
 		t.Errorf("the program runs on: %v", err)
 	}
 }

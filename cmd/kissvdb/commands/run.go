@@ -20,6 +20,7 @@ import (
 
 // Main runs the program with the arguments, streams and signals of this process, and then exits.
 func Main() {
+	child.Launch()
 	tuning.LimitArenas()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal starts an orderly shutdown. After that, signals have their
