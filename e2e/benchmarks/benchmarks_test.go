@@ -64,17 +64,21 @@ func TestBeside(t *testing.T) {
 	}
 }
 
-// TestPage checks that docs/BENCHMARKS.md has a placeholder for each table, and says so if the command does not
-// measure a table.
-func TestPage(t *testing.T) {
-	content, err := os.ReadFile("../../" + page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(content)
-	for _, table := range append(plan("", inputs{}, fullSize), table{name: "machine"}) {
-		if text, err = replaceTable(text, table.name, "replaced\n"); err != nil {
+// TestPages checks that the pages have one placeholder for each table, and say so if the command does not measure a table.
+func TestPages(t *testing.T) {
+	var text string
+	for _, page := range pages() {
+		content, err := os.ReadFile("../../" + page)
+		if err != nil {
 			t.Fatal(err)
+		}
+		_, sections, _ := strings.Cut(string(content), "\n## ") // The summary above them is written by hand.
+		text += sections
+	}
+	for _, table := range append(plan("", inputs{}, fullSize), table{name: "machine"}) {
+		var ok bool
+		if text, ok = replaceTable(text, table.name, "replaced\n"); !ok {
+			t.Fatalf("no page has a place for the table %s", table.name)
 		}
 	}
 	for section := range strings.SplitSeq(text, "\n#") {

@@ -1,16 +1,16 @@
-// Command benchmarks measures every figure of docs/BENCHMARKS.md and prints the page's
-// tables. Run it in the repository's root, on Linux, while nothing else runs:
+// Command benchmarks measures and prints the tables of docs/BENCHMARKS.md and of RESULTS.md.
+// Run it in the repository's root, on Linux, while nothing else runs:
 //
 //	go run ./e2e/benchmarks -vectors DIR -cranfield DIR -questions DIR -models DIR [-write] [TABLE...]
 //
 // Every figure comes from a Go benchmark, or from a program that prints the same format.
 // The raw results go to standard error, where benchstat can read them. The comparisons need
-// the Debian packages that the page names.
+// the Debian packages that README.md names.
 //
 //	plan.go      the programs to build, and the commands behind each table
 //	programs.go  the command lines of these programs
 //	results.go   parsing of results; medians
-//	tables.go    rendering of tables.tmpl, and its place in the page
+//	tables.go    rendering of tables.tmpl, and its place in the pages
 //	machine.go   the description of the machine and the commit; whether it is idle
 package main
 
@@ -25,20 +25,21 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-const page = "docs/BENCHMARKS.md"
+const instructions = "e2e/benchmarks/README.md"
 
 func main() {
-	vectors := flag.String("vectors", "", "directory with the data set glove100; see "+page)
-	cranfield := flag.String("cranfield", "", "directory with the Cranfield collection; see "+page)
-	questions := flag.String("questions", "", "directory with the sets of judged questions; see "+page)
+	vectors := flag.String("vectors", "", "directory with the data set glove100; see "+instructions)
+	cranfield := flag.String("cranfield", "", "directory with the Cranfield collection; see "+instructions)
+	questions := flag.String("questions", "", "directory with the sets of judged questions; see "+instructions)
 	models := flag.String("models", "", "directory into which e2e/thirdparty/models/install.sh has installed")
-	write := flag.Bool("write", false, "replace the tables in "+page)
+	write := flag.Bool("write", false, "replace the tables in "+strings.Join(pages(), " and "))
 	build := flag.Bool("build", false,
 		"only compile and build the peers' text indexes, so that a later run finds them cached")
 	quick := flag.Bool("quick", false, "one short run with little data, to test this command")
@@ -118,7 +119,7 @@ func (r *invocation) do(ctx context.Context) error {
 // selectTables checks the arguments, and returns the tables that they name.
 func (r *invocation) selectTables(bin string) ([]table, error) {
 	if r.write && r.size != fullSize {
-		return nil, errors.New("the figures of -quick do not belong in the page")
+		return nil, errors.New("the figures of -quick do not belong in the pages")
 	}
 	in, err := r.inputs.absolute()
 	if err != nil {
@@ -174,7 +175,7 @@ func (r *invocation) measure(ctx context.Context, t table) error {
 	return r.publish(t.name, found)
 }
 
-// publish prints a table, and writes it to the page if that was requested.
+// publish prints a table, and writes it to its page if that was requested.
 func (r *invocation) publish(name string, data any) error {
 	text, err := render(name, data)
 	if err != nil {
@@ -184,15 +185,7 @@ func (r *invocation) publish(name string, data any) error {
 	if !r.write {
 		return nil
 	}
-	content, err := os.ReadFile(page)
-	if err != nil {
-		return err
-	}
-	updated, err := replaceTable(string(content), name, text)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(page, []byte(updated), 0o644)
+	return writeTable(name, text)
 }
 
 // command is a program with its arguments.

@@ -10,14 +10,7 @@ import (
 // dataSet names the vectors that are searched.
 const dataSet = "glove100"
 
-// lastRelease is the commit of the release that the tables "release" and "owners" name.
-const lastRelease = "824b76b"
-
-// buildCommit is a script that builds the commit $0. Its other arguments are passed to go build.
-const buildCommit = `source=$(mktemp -d) && trap 'rm -r "$source"' EXIT && git archive "$0" | tar -x -C "$source" &&
-	go -C "$source/cmd/kissvdb" build "$@"`
-
-// size scales the measurements. The text of docs/BENCHMARKS.md assumes fullSize.
+// size scales the measurements. The text of the pages assumes fullSize.
 type size struct {
 	runs      int // how often most measurements are repeated
 	failovers int
@@ -34,7 +27,7 @@ var (
 		keys: 1000, megabytes: 2}
 )
 
-// table is a table in docs/BENCHMARKS.md. It has the name of its template in tables.tmpl, and the commands
+// table is a table in one of the pages. It has the name of its template in tables.tmpl, and the commands
 // that measure it.
 type table struct {
 	name     string
@@ -59,7 +52,6 @@ func builds(bin string, tables []table) []command {
 		}
 	}
 	add("kissvdb", "cmd/kissvdb", "go", "build")
-	add("last-release", ".", "bash", "-o", "pipefail", "-c", buildCommit, lastRelease)
 	add("peers", "e2e/benchmarks/peers", "go", "build")
 	add("hnswlib", "e2e/benchmarks/hnswlib", "g++", "-O3", "-march=native", "-std=c++17", "bench.cc")
 	add("textpeers", "e2e/benchmarks/textpeers", "g++", "-O2", "-std=c++17", "bench.cc", "-lxapian", "-lsqlite3")
@@ -71,7 +63,7 @@ func builds(bin string, tables []table) []command {
 	return needed
 }
 
-// plan returns the tables of docs/BENCHMARKS.md, each with the commands that measure it. The table that
+// plan returns the tables of the pages, each with the commands that measure it. The table that
 // describes the machine is not included.
 func plan(bin string, in inputs, s size) []table {
 	p := programs{inputs: in, bin: bin, size: s}
@@ -112,16 +104,14 @@ func plan(bin string, in inputs, s size) []table {
 		{"embeddings", "", []command{p.bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
 		{"vectors", vectorFile, []command{p.cluster("^BenchmarkVectors$", s.runs, s.keys)}},
 		{"stores", vectorFile, []command{p.realModels("^BenchmarkStores$")}},
-		{"ask", "", []command{p.ask("^(uploads|embedded)$", s.keys)}},
-		// The two programs take turns, because the speed of a machine drifts.
-		{"release", "", slices.Repeat([]command{p.ask("^(embedded|release)$/^(build|question)$", s.keys/5)}, s.runs)},
+		{"ask", "", []command{p.cluster("^BenchmarkAsk$/^(uploads|embedded)$", 1, s.keys)}},
 		{"backlog", "", []command{p.cluster("^BenchmarkBacklog$", 1, s.keys)}},
 		{"indexing", filepath.Join(in.models, "weights"), []command{p.realModels("^BenchmarkIndexing$")}},
 		{"quality", filepath.Join(in.questions, "hotel"), []command{p.realModels("^BenchmarkQuality$")}},
 		{"streams", "", []command{p.cluster("^BenchmarkStreams$", s.runs, s.keys)}},
 		{"live", "", []command{p.live("live")}},
 		{"viewers", "", []command{p.live("viewers")}},
-		{"owners", "", []command{p.live("owners", option("release", p.path("last-release")))}},
+		{"owners", "", []command{p.live("owners")}},
 		{"users", "", []command{p.cluster("^BenchmarkUsers$", s.runs, s.keys)}},
 		{"visitors", "", []command{p.live("visitors", option("keys", 10*s.keys))}},
 		{"memory", "", []command{p.cluster("^BenchmarkMemory$", 1, s.keys)}},

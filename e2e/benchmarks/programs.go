@@ -60,13 +60,6 @@ func (p programs) text(pattern string, runs int) command {
 		option("keys", p.size.keys), option("textpeers", p.path("textpeers")), option("cranfield", p.cranfield))
 }
 
-// ask returns a command that runs some parts of BenchmarkAsk once.
-func (p programs) ask(parts string, passages int) command {
-	c := p.cluster("^BenchmarkAsk$/"+parts, 1, passages)
-	c.args = append(c.args, option("release", lastRelease))
-	return c
-}
-
 func (p programs) realModels(pattern string) command {
 	return p.bench("e2e/thirdparty/models", pattern, 1, "1x", option("models", p.models), option("questions", p.questions))
 }

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"math"
+	"os"
 	"strconv"
 	"strings"
 	"text/template"
@@ -58,13 +59,28 @@ func withCommas(digits string) string {
 	return digits
 }
 
-// replaceTable replaces what the page has between the comments <!-- NAME --> and <!-- end -->.
-func replaceTable(content, name, table string) (string, error) {
-	start, end := "<!-- "+name+" -->\n", "<!-- end -->\n"
-	before, rest, started := strings.Cut(content, start)
-	_, after, ended := strings.Cut(rest, end)
-	if !started || !ended {
-		return "", fmt.Errorf("%s has no place for the table %s", page, name)
+// pages returns the paths of the pages that contain the tables.
+func pages() []string { return []string{"docs/BENCHMARKS.md", "e2e/benchmarks/RESULTS.md"} }
+
+// writeTable replaces a table in the page that contains it.
+func writeTable(name, table string) error {
+	for _, page := range pages() {
+		content, err := os.ReadFile(page)
+		if err != nil {
+			return err
+		}
+		if updated, ok := replaceTable(string(content), name, table); ok {
+			return os.WriteFile(page, []byte(updated), 0o644)
+		}
 	}
-	return before + start + "\n" + table + "\n" + end + after, nil
+	return fmt.Errorf("no page has a place for the table %s", name)
+}
+
+// replaceTable replaces what a page has between the comments <!-- NAME --> and <!-- end -->. ok is false if the page
+// lacks these comments.
+func replaceTable(content, name, table string) (updated string, ok bool) {
+	start, end := "<!-- "+name+" -->\n", "<!-- end -->\n"
+	before, rest, _ := strings.Cut(content, start)
+	_, after, ok := strings.Cut(rest, end)
+	return before + start + "\n" + table + "\n" + end + after, ok
 }

@@ -24,7 +24,7 @@ func manualPages(t *testing.T) []string {
 	t.Helper()
 	pages := []string{
 		"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "e2e/benchmarks/README.md",
-		"e2e/README.md", "api/client/README.md",
+		"e2e/benchmarks/RESULTS.md", "e2e/README.md", "api/client/README.md",
 	}
 	for _, pattern := range []string{"docs/*.md", "docs/decisions/*.md", "docs/releases/*.md", "docs/examples/*.md"} {
 		found, err := filepath.Glob(filepath.Join(harness.Root(), pattern))
