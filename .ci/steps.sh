@@ -4,6 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 exec </dev/null
 unset GOFLAGS
+export KISSVDB_FULL_TESTS=1 # Without this, go test runs only a sample of the long tests.
 
 tools=$(mktemp -d)
 trap 'stop_background; rm -rf "$tools"' EXIT

@@ -1,4 +1,4 @@
-# Runs the test command of the README.
+# Runs the test command of the README, at full size.
 name: Test
 
 on:
@@ -22,3 +22,5 @@ jobs:
           go-version: '1.26'
           check-latest: true
       - run: go test ./...
+        env:
+          KISSVDB_FULL_TESTS: '1'

@@ -143,7 +143,7 @@ var floorPlan = map[string][]string{
 	"e2e/limits":           {},
 	"e2e/live":             {},
 	"e2e/manual":           {},
-	"e2e/mutation":         {},
+	"e2e/mutation":         {"internal/testenv"},
 	"e2e/report":           {},
 	"e2e/requests": {
 		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",

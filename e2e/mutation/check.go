@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // check is a program that must fail if the product violates a guarantee: a test, or a run of
@@ -72,6 +74,7 @@ func (f *failure) Error() string {
 // the error is a *failure. dir is for temporary files.
 func (c check) run(ctx context.Context, root, dir, flag string) (took time.Duration, err error) {
 	env := append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" "+flag), "TMPDIR="+dir)
+	env = append(env, testenv.FullVariable+"=1")
 	program := filepath.Join(dir, "check")
 	build, args := []string{"build"}, strings.Fields(c.args)
 	if c.name != "" {
