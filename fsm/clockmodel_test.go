@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // world simulates the clocks of a cluster, and knows the true time. Entries reach all running nodes, and
@@ -286,7 +288,7 @@ func TestClockAfterPause(t *testing.T) {
 func TestClockModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(25) {
-		if testing.Short() && seed > 1 {
+		if testenv.Short() && seed > 1 {
 			break
 		}
 		for _, minority := range []bool{true, false} {

@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // generator generates random entries, with clocks that jump both ways.
@@ -223,7 +224,7 @@ func (w *twin) documents(f *fsm.FSM) {
 func TestNodesStayEqual(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
-		if testing.Short() && seed > 0 {
+		if testenv.Short() && seed > 0 {
 			break
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { nodesStayEqual(t, seed) })

@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // changes takes an incremental snapshot, and returns its content and the size of the new run files.
@@ -255,7 +256,7 @@ func TestDamagedRunsAreRefused(t *testing.T) {
 	for _, cfg := range []fsm.Config{inMemory(), onDisk(t.TempDir())} {
 		f := opened(t, cfg)
 		for at := range snap {
-			if testing.Short() && at%13 != 0 {
+			if testenv.Short() && at%13 != 0 {
 				continue
 			}
 			refuse(t, f, snap[:at], fmt.Sprintf("cut at %d of %d", at, len(snap)))

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // crampedStore is a store with small runs on a disk whose free space the test sets, and a twin in memory.
@@ -91,7 +92,7 @@ func TestCrampedSnapshots(t *testing.T) {
 	t.Parallel()
 	for _, format := range []uint64{record.FormatKeptFiles - 2, record.FormatKeptFiles} {
 		s := newCrampedStore(t, format)
-		for range 60 {
+		for range testenv.Sample(15, 60) {
 			first, width := s.rng.IntN(crampedKeys), 1+s.rng.IntN(crampedKeys)>>s.rng.IntN(5)
 			for range s.rng.IntN(80) {
 				if key := (first + s.rng.IntN(width)) % crampedKeys; s.rng.IntN(3) == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func openSpilled(t *testing.T) *fsm.FSM {
@@ -25,7 +26,7 @@ func TestSpillEqualsMemory(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	g, documents := &generator{rng: rng, now: storeTime}, randomWrites{Rand: rng}
 	node, spilled := opened(t, diskConfig(t)), openSpilled(t)
-	for index := uint64(1); index <= 900; index++ {
+	for index := uint64(1); index <= testenv.Sample[uint64](225, 900); index++ {
 		var e []byte
 		switch index % 3 {
 		case 0:

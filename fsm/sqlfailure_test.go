@@ -10,6 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // releasedFormat is the record format of version 0.3.0.
@@ -286,6 +287,7 @@ func TestChecksumOfAnySchema(t *testing.T) {
 // TestSchemaTooLargeForQueries checks that checksums, snapshots, transactions and DROP still work when the
 // schema exceeds the memory limit of a query.
 func TestSchemaTooLargeForQueries(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("loads a schema of 80 MB several times")

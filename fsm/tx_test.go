@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 type appender = interface{ Append([]byte) []byte }
@@ -142,7 +143,7 @@ func (g *generator) operation() appender {
 func TestTxModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
-		if testing.Short() && seed > 0 {
+		if testenv.Short() && seed > 0 {
 			break
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { txModel(t, seed) })

@@ -113,6 +113,7 @@ func TestLargeAnswersOfOthersRepeatNoWrite(t *testing.T) {
 // TestTablesStayWithinMemory checks that no write is refused, although tombstones and stored responses
 // would each be enough to fill the node's memory.
 func TestTablesStayWithinMemory(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const limit, room = 10_000_000, 6_000_000
 	s, ctx := openSmall(t, limit, func(*settings) {}), timeout(t)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // usage returns the disk usage of a directory. Hard links to one file count once.
@@ -42,6 +43,7 @@ func usage(dir string) (bytes uint64, err error) {
 // TestOverwritesDoNotFillTheDisk checks that overwritten data is released before a write is refused, even
 // if several times the disk's capacity is written.
 func TestOverwritesDoNotFillTheDisk(t *testing.T) {
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("writes 200 MB, which takes a minute with the race detector")
 	}

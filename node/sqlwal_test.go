@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/admission"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // readerPatience is how long a reader of relayReaders waits for a write, and then for its successor.
@@ -89,6 +90,7 @@ func queuedQueries() func(context.Context, *Node) (end func(), err error) {
 // TestOverlappingReadersLetWALRestart checks that SQLite's WAL restarts although a new reader is always ready to begin
 // before the last one ends.
 func TestOverlappingReadersLetWALRestart(t *testing.T) {
+	testenv.Long(t)
 	for name, begin := range map[string]func(context.Context, *Node) (end func(), err error){
 		"queries": func(ctx context.Context, n *Node) (func(), error) {
 			rows, err := n.SQL.Rows(ctx, nil, Read{})

@@ -17,6 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // world is the test fixture: a key-value store and its document index, to which random records are applied.
@@ -356,7 +357,7 @@ func TestModel(t *testing.T) {
 	for _, c := range []struct{ ids, steps, every, memory int }{
 		{30, 7000, 40, math.MaxInt}, {12000, 16000, 1500, math.MaxInt}, {12000, 16000, 3000, 200 << 10}, {12000, 16000, 5000, 0},
 	} {
-		if testing.Short() {
+		if testenv.Short() {
 			c.steps /= 4
 		}
 		t.Run(fmt.Sprint(c.ids, "/", c.memory), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // recording is a log with its results, and a snapshot taken along the way.
@@ -56,7 +57,7 @@ func TestCrash(t *testing.T) {
 	}
 	crashed("at the end")
 	for i, c := range crashes {
-		if testing.Short() && i%5 != 0 {
+		if testenv.Short() && i%5 != 0 {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) { want.recover(t, c.dir) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // endlessCall is an expression whose one call computes for about an hour.
@@ -197,6 +198,7 @@ func TestCallsOfAWriteHaveATimeLimit(t *testing.T) {
 
 // The limit is a cost like any other: a node on which a committed write exceeds it runs the write again without limits.
 func TestCommittedWriteOutlastsTheTimeLimit(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	slow := scheduledStep("INSERT INTO t VALUES(unhex(repeat('-', 45000), repeat('x', 45000) || '-'))")
 	lifted := slow

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // historySchema has small analyzed tables, because the plans for such tables depend the most on estimates.
@@ -216,7 +217,8 @@ var historyTime = flag.Duration("history-time", 0, "how long TestHistories tries
 // and queries, and one that opens a new connection for each entry. All must have the same results, events and data.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	const seeds, entries = 4, 40
+	const entries = 40
+	seeds := testenv.Sample[uint64](1, 4)
 	end := time.Now().Add(*historyTime)
 	for seed := uint64(0); (seed < seeds || time.Now().Before(end)) && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

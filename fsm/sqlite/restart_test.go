@@ -14,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/readergap"
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 const (
@@ -258,6 +259,7 @@ func TestWALGivesWayToCommittedStatement(t *testing.T) {
 // TestWALGivesWayToOpenTransaction runs a transaction that begins while a snapshot reads a long WAL, and that fits on
 // the disk only without that WAL.
 func TestWALGivesWayToOpenTransaction(t *testing.T) {
+	testenv.Long(t)
 	for _, ending := range []string{"the snapshot ends", "the snapshot goes on", "the transaction is rolled back"} {
 		t.Run(ending, func(t *testing.T) {
 			walTest(t, func(t *testing.T, r *replica) { testWALGivesWay(t, r, ending) })

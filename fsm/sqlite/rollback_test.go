@@ -11,6 +11,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // plantSerial adds the SQL function serial, which has another value in each call.
@@ -120,7 +121,7 @@ func TestRollbackToAfterRefusal(t *testing.T) {
 // and sometimes has to repeat the transaction on a new connection.
 func TestTwinTransactions(t *testing.T) {
 	t.Parallel()
-	for seed := range 10 + *twinSeeds {
+	for seed := range testenv.Sample[uint64](3, 10) + *twinSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			compareTwins(t, 0, func(w *twin) {
 				w.entry(1, strings.Join(twinSchema, ";"))

@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // removeTempDir points the system's temporary directory to a missing path.
@@ -47,7 +48,7 @@ func TestWithoutTempDir(t *testing.T) {
 		if got, err := r.query(t.Context(), "SELECT count(*), max(n) FROM (SELECT x || n, n FROM u ORDER BY 1 LIMIT -1 OFFSET 1)"); err != nil || got != "7999|99" {
 			t.Errorf("a query that sorts: %s, %v", got, err)
 		}
-		if dir != "" && !testing.Short() {
+		if dir != "" && !testenv.Short() {
 			// This statement sorts more data than the writing connection keeps in memory.
 			const long = "SELECT printf('%01000000d', value) AS x FROM generate_series(1, 72) ORDER BY x"
 			if got := r.rows("SELECT count(x) FROM (" + long + " LIMIT -1 OFFSET 1)"); got != "71" {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 var slowCallTime = flag.Duration("slow-call-time", 20*time.Millisecond, "the allowance of the queries in TestSlowCalls")
@@ -114,6 +115,7 @@ func openSlowTwin(t *testing.T, path string) *twin {
 
 // TestSlowCalls checks the processor time of the queries, which does not depend on the load of the machine.
 func TestSlowCalls(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const maxOverrun = 500 * time.Millisecond
 	w := openSlowTwin(t, filepath.Join(t.TempDir(), "test.db"))

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 const keysOff = "PRAGMA foreign_keys=OFF"
@@ -320,13 +322,13 @@ func (r keyWriter) steps(open bool) []string {
 	return steps
 }
 
-var keySeeds = flag.Uint64("key-seeds", 12, "number of histories in TestSuspectsAgainstFullCheck")
+var keySeeds = flag.Uint64("key-seeds", 0, "number of histories in TestSuspectsAgainstFullCheck; 0 = the default")
 
 // TestSuspectsAgainstFullCheck runs random transactions in the current format, and in the last format that checks all
 // tables. Both must refuse the same transactions with the same messages. Every other history may store orphans.
 func TestSuspectsAgainstFullCheck(t *testing.T) {
 	t.Parallel()
-	for seed := range *keySeeds {
+	for seed := range cmp.Or(*keySeeds, testenv.Sample[uint64](4, 12)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			compareChecks(t, keyWriter{rand.New(rand.NewPCG(seed, 0))}, seed%2 == 1)

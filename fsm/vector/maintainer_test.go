@@ -14,6 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/space"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // tryRestore reads a snapshot and discards the restore.
@@ -250,6 +251,7 @@ func TestDiskFull(t *testing.T) {
 // TestGraphsAreSavedWhenGrown checks that a graph is saved again only after it has grown enough. It also checks
 // that a restart does not lose the points that were added since the graph was last saved.
 func TestGraphsAreSavedWhenGrown(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(4, 2))
 	cfg := Config{Dir: t.TempDir(), MinGraphRows: 500, Workers: 2}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 var metrics = []record.Metric{record.Cosine, record.Dot, record.Euclidean}
@@ -65,7 +66,7 @@ func TestExactEqualsPlain(t *testing.T) {
 	for name, kind := range kinds {
 		for s, shape := range shapes {
 			for m, metric := range metrics {
-				if testing.Short() && m != s%len(metrics) {
+				if testenv.Short() && m != s%len(metrics) {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%d/%s", name, shape.dim, metric), func(t *testing.T) {
@@ -120,7 +121,7 @@ func TestApproximate(t *testing.T) {
 	}
 	for i, c := range cases {
 		for m, metric := range metrics {
-			if testing.Short() && m != i%len(metrics) {
+			if testenv.Short() && m != i%len(metrics) {
 				continue
 			}
 			t.Run(c.name+"/"+metric.String(), func(t *testing.T) {

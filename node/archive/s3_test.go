@@ -174,6 +174,7 @@ func TestFolderMarkers(t *testing.T) {
 
 // TestSlowTransfers transfers an object so slowly that it takes three times the stall limit.
 func TestSlowTransfers(t *testing.T) {
+	testenv.Long(t)
 	// Run alone in short mode. Under the race detector, the large buffers of other tests would stall the
 	// transfer.
 	if !testing.Short() {

@@ -109,6 +109,7 @@ func (f *filler) query() {
 // TestDataFollowsTheHeap checks for each data model that the memory which counts as data is what remains of the heap
 // when memory is short. It is not parallel, because it measures the heap.
 func TestDataFollowsTheHeap(t *testing.T) {
+	testenv.Long(t)
 	never, hour := record.Optional{}, record.Some(3_600_000)
 	for name, fill := range map[string]func(f *filler){
 		"small keys":                    func(f *filler) { f.keys("k%d", 100_000, 0, never) },
