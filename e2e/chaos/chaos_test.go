@@ -17,6 +17,7 @@ func TestMain(m *testing.M) {
 
 // TestChaos is a short chaos run with a new seed each time. A failed run prints its seed.
 func TestChaos(t *testing.T) {
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("kills processes for a while")
 	}
@@ -45,6 +46,7 @@ func TestChaos(t *testing.T) {
 
 // TestSimulation runs one seed; .ci/run runs many.
 func TestSimulation(t *testing.T) {
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("runs a cluster for a while")
 	}

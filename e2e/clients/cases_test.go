@@ -22,6 +22,7 @@ import (
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 )
 
@@ -43,6 +44,10 @@ var drivers = []driver{
 	{name: "python async", command: []string{"python3", clientDir + "python/driver.py", "async"}},
 }
 
+// sampledDrivers returns the drivers of a slow test. The sample leaves out the asynchronous Python client, from whose
+// source the other Python client is generated.
+func sampledDrivers() []driver { return testenv.Sample(drivers[:3], drivers) }
+
 // TestCases runs api/client/testdata/cases.json with the client of each language.
 func TestCases(t *testing.T) {
 	t.Parallel()
@@ -53,17 +58,21 @@ func TestCases(t *testing.T) {
 	must(t, err)
 	var cases []struct {
 		Name  string
+		Long  bool
 		Steps []step
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	must(t, decoder.Decode(&cases))
-	for _, d := range drivers {
+	for _, d := range sampledDrivers() {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			s := &suite{t: t, nodes: startGateways(t, 3, withProvider(t))}
 			s.start(d)
 			for _, c := range cases {
+				if c.Long && testenv.Short() {
+					continue
+				}
 				s.saved = map[string]any{}
 				if !t.Run(c.Name, func(t *testing.T) { s.run(t, c.Steps) }) && s.broken {
 					return

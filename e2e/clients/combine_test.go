@@ -193,7 +193,7 @@ func patientNode(cfg *api.Config) { cfg.RequestTimeout = time.Minute }
 // TestCombinedWritesOverFailover checks that combined writes take effect once if the leader dies with the response.
 func TestCombinedWritesOverFailover(t *testing.T) {
 	t.Parallel()
-	for _, d := range drivers {
+	for _, d := range sampledDrivers() {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			s := &suite{t: t, nodes: startGateways(t, 3)}

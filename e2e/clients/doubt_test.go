@@ -29,7 +29,7 @@ type doubtCase struct {
 // refused.
 func TestWriteInDoubt(t *testing.T) {
 	t.Parallel()
-	for _, d := range drivers {
+	for _, d := range sampledDrivers() {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			s := &suite{t: t, nodes: startGateways(t, 1), saved: object{}}

@@ -1,15 +1,20 @@
 package clients_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-var seeds = flag.Uint64("seeds", 2, "the number of seeds of TestGeneratedCalls and TestCallKeepsItsUser")
+var seeds = flag.Uint64("seeds", 0, "the number of seeds of TestGeneratedCalls and TestCallKeepsItsUser; 0 = the default")
+
+func seedCount() uint64 { return cmp.Or(*seeds, testenv.Sample[uint64](1, 2)) }
 
 const (
 	generatedCallers = 48 // enough to make every client combine calls
@@ -154,11 +159,11 @@ func (s *suite) runGenerated(t *testing.T, seed uint64, combine bool) {
 // responses are lost and tokens expire.
 func TestGeneratedCalls(t *testing.T) {
 	t.Parallel()
-	for _, d := range drivers {
+	for _, d := range sampledDrivers() {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			nodes := startGateways(t, 1)
-			for seed := range *seeds {
+			for seed := range seedCount() {
 				for _, combine := range []bool{true, false} {
 					t.Run(fmt.Sprintf("seed=%d,combine=%t", seed, combine), func(t *testing.T) {
 						s := &suite{t: t, nodes: nodes, saved: object{}}

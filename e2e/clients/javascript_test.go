@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestConsoleScript checks that the console's SQL parser recognizes transaction control statements.
@@ -27,6 +29,9 @@ func TestJavaScriptAlone(t *testing.T) {
 	needNode(t)
 	for _, name := range []string{"latency", "overload", "page", "patience", "sse", "stale", "tokens"} {
 		t.Run(name, func(t *testing.T) {
+			if name == "overload" || name == "stale" {
+				testenv.Long(t)
+			}
 			t.Parallel()
 			runJavaScript(t, name+".test.js")
 		})
@@ -35,6 +40,7 @@ func TestJavaScriptAlone(t *testing.T) {
 
 // TestJavaScriptUsers runs js/users.test.js, in which the token function changes its user at random moments.
 func TestJavaScriptUsers(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	needNode(t)
 	const seed = "1"
@@ -43,6 +49,7 @@ func TestJavaScriptUsers(t *testing.T) {
 
 // TestJavaScriptPool runs js/pool.test.js, in which live queries share the few connections of a browser.
 func TestJavaScriptPool(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	needNode(t)
 	const seed = "1"

@@ -16,7 +16,7 @@ func TestErrorOfAnOutage(t *testing.T) {
 		"no_leader":   func(r *http.Request) { <-r.Context().Done() },
 		"unreachable": func(*http.Request) {},
 	} {
-		for _, d := range drivers {
+		for _, d := range sampledDrivers() {
 			t.Run(want+" "+d.name, func(t *testing.T) {
 				t.Parallel()
 				s := &suite{t: t, nodes: startGateways(t, 2), saved: object{}}

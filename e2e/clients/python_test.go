@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -17,7 +18,8 @@ func TestPython(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("python3 is not installed")
 	}
-	runUnittest(t, 3, "python3")
+	sample := []string{"test_client", "test_control", "test_dbapi", "test_gateway", "test_recipes", "test_tokens"}
+	runUnittest(t, 3, "python3", testenv.Sample(sample, nil)...)
 }
 
 // TestNumPy runs the tests that need NumPy with the system's Python, for which .ci/run installs it.

@@ -91,8 +91,8 @@ func (u *userSwitcher) intercept(w http.ResponseWriter, r *http.Request, gateway
 // may carry another user's token, and each note must be stored as its call has reported.
 func TestCallKeepsItsUser(t *testing.T) {
 	t.Parallel()
-	for _, d := range drivers {
-		for seed := range *seeds {
+	for _, d := range sampledDrivers() {
+		for seed := range seedCount() {
 			t.Run(fmt.Sprint(d.name, "/", seed), func(t *testing.T) {
 				t.Parallel()
 				switchUsers(t, d, seed)

@@ -6,11 +6,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node/embedding/embeddingtest"
 )
 
 // TestConsoleQuestions asks questions on the page Documents, and follows the embedding while the provider fails.
 func TestConsoleQuestions(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	provider, url := harness.ServeProvider(t, 64)
 	provider.Fail(embeddingtest.Faults{Poison: "poison"})
@@ -81,6 +83,7 @@ func TestConsolePassages(t *testing.T) {
 }
 
 func TestConsoleHeldSwitch(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	_, url := harness.ServeProvider(t, 64)
 	c := harness.StartProcesses(t, 1, "--embed-url", url)

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 const consoleKey = "the-API-key-of-the-cluster-of-the-console"
@@ -23,6 +24,7 @@ const hostile = `<img src=x onerror=document.title='run'> שלום`
 // TestConsole uses the views of the console as an operator would, while first the leader and then the node
 // that served the page are killed. Stored data must never be rendered as HTML.
 func TestConsole(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.StartKeyed(t, consoleKey, "--sqlite-enabled", "--backup-to", filepath.Join(t.TempDir(), "backups"))
 	leader, followers := c.Roles()
@@ -105,6 +107,7 @@ func TestConsole(t *testing.T) {
 // TestConsoleWithoutMajority kills the node that served the page and a second node. The page must switch to
 // the remaining node and show why that node is not ready.
 func TestConsoleWithoutMajority(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.StartKeyed(t, consoleKey)
 	last, lost := c.Nodes()[0], c.Nodes()[1:]

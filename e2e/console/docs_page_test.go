@@ -7,11 +7,13 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestDocsPage checks that the API documentation page lists the operations, with and without a trailing
 // slash in its URL, and does not violate its content security policy.
 func TestDocsPage(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	node := harness.Start(t, 1).Members()[0]
 	browser := browser.Start(t)

@@ -8,10 +8,12 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestConsoleFilters checks that the console lists and deletes only what matches the filter that it shows.
 func TestConsoleFilters(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.StartKeyed(t, consoleKey)
 	p := console{browser.Start(t).Open(c.Nodes()[0].URL + "/"), c.Nodes()[0]}

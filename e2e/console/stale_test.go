@@ -5,6 +5,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestConsoleOnStaleNode opens the console on a node that is cut off from the others. The page must show the
@@ -31,6 +32,7 @@ func TestConsoleOnStaleNode(t *testing.T) {
 // TestConsoleMeetsAnotherCluster replaces the cluster behind the console's address. An open editor must
 // show the new cluster's value, and the list of changes must report the switch.
 func TestConsoleMeetsAnotherCluster(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	first, second := harness.StartWithKeys(t, "k first"), harness.StartWithKeys(t, "k second x")
 	proxy := harness.StartSwitch(t, first)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -132,6 +133,7 @@ func checkDeletesAccepted(c *harness.Cluster) {
 // TestLowMemory checks that the leader refuses writes that add data as soon as one member is low on memory,
 // because every member holds all data.
 func TestLowMemory(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	limits := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
 	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {

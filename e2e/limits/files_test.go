@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // fewFiles is the file limit of a node in TestLowFileLimit, unless KISSVDB_FILES sets another.
@@ -22,6 +23,7 @@ const fewFiles = 256
 // that limit, and opens as many streams as a node accepts. Health checks and writes must still succeed, and
 // the nodes must be able to restart, one of them without its data.
 func TestLowFileLimit(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	limit := fewFiles
 	if text := os.Getenv("KISSVDB_FILES"); text != "" {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // floodSize is the number of garbage connections to each port of a node. KISSVDB_FLOOD overrides it.
@@ -35,6 +36,7 @@ var garbagePrefixes = [][]byte{
 // keeps up to maxHeld of them open. Writes through that node must continue, no election may happen, and the
 // node's memory use must return to its earlier level.
 func TestFlood(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	size := floodSize
 	if text := os.Getenv("KISSVDB_FLOOD"); text != "" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // putLarge writes keys with values of 512 KiB that compress well, and returns the last offset.
@@ -30,6 +31,7 @@ func putLarge(p *harness.Process, prefix string, mebibytes int) (offset uint64) 
 // TestInstallWithinMemory checks that a replica can install a snapshot although its memory cannot hold both
 // the old and the new state.
 func TestInstallWithinMemory(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	// The sizes are in MiB. The constant program is an allowance for the pages of the executable, which
 	// count toward the measured peak but not toward GOMEMLIMIT.
@@ -96,6 +98,7 @@ func peakMemory(p *harness.Process, args ...string) (output string, peak int64) 
 // TestUndoWithinMemory checks that restoring from a snapshot and from a log stays within a memory limit
 // that is too small for the data and the program together.
 func TestUndoWithinMemory(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const data, limit = 128, 150 // MiB
 	file, folder := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "backups")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // filler fills one data model. Each call of write adds about 60 KB.
@@ -86,6 +87,7 @@ func fillers() []filler {
 // memory, until writes are refused. Reads and health checks must succeed throughout, even after a restart
 // of the full nodes. Deletes must free space, so that writes are accepted again.
 func TestSmallMachines(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
 	c.OnSmallMachines(harness.SmallDisk)

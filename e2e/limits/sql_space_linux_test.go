@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/release"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 const (
@@ -119,6 +120,7 @@ func fillAndFree(c *harness.Processes, statement string) {
 // TestSQLSpaceReturns checks that the space of deleted SQL data and of the WAL is returned to the file
 // system, on a leader and on its followers.
 func TestSQLSpaceReturns(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.NewProcesses(t, 3, "--sqlite-enabled")
 	c.OnSmallMachines(tmpfsSize(sqlDiskMiB))

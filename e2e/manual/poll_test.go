@@ -14,11 +14,13 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestPoll uses docs/examples/poll in the windows of two users and a visitor, which stay open
 // through a migration and the death of each node.
 func TestPoll(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.StartKeyed(t, harness.APIKey, "--sqlite-enabled", "--public-sql-set", "public")
 	app := servePoll(t, c)

@@ -25,7 +25,7 @@ func load(t *testing.T) *grammar.Grammar {
 }
 
 func TestSeeds(t *testing.T) {
-	rules, seeds := load(t), uint64(16)
+	rules, seeds := load(t), testenv.Sample[uint64](4, 16)
 	if testing.Short() {
 		seeds = 2
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness/sets"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -47,7 +48,7 @@ type retriedCall struct {
 func TestRetriedCallOfASet(t *testing.T) {
 	t.Parallel()
 	nodes := startWithRuns(t).Members()
-	for refusals := range 5 {
+	for refusals := range testenv.Sample(2, 5) {
 		for i, fate := range []string{"ends", "dies", "is overtaken"} {
 			for outdated := range refusals + 2 {
 				r := retriedCall{refusals, fate, outdated}

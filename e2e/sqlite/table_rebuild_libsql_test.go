@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -9,9 +10,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-var rebuildSeeds = flag.Int("rebuild-seeds", 10, "the number of seeds of TestTableRebuildsOfTwoPrograms")
+var rebuildSeeds = flag.Uint64("rebuild-seeds", 0, "the number of seeds of TestTableRebuildsOfTwoPrograms; 0 = the default")
 
 func TestTableRebuildsOverLibSQL(t *testing.T) {
 	t.Parallel()
@@ -105,7 +108,7 @@ func (m *migrator) next() (sql string) {
 // the database must end as a file does to which each program has its own connection.
 func TestTableRebuildsOfTwoPrograms(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*rebuildSeeds) {
+	for seed := range cmp.Or(*rebuildSeeds, testenv.Sample[uint64](3, 10)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			a, b := &migrator{name: "a"}, &migrator{name: "b"}

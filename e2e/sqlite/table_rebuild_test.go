@@ -17,6 +17,7 @@ import (
 	_ "github.com/kissvdb/kissvdb/api/client/sqldriver"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/internal/sqltext"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // A rebuildCase is a case of api/client/testdata/rebuilds.json. The README beside that file describes its members.
@@ -66,6 +67,16 @@ func rebuildCases(t *testing.T) []rebuildCase {
 	return table.Cases
 }
 
+// sampledCases returns the cases for a client. In the sample, only the Go client gets all, and the others every sixth.
+func sampledCases(t *testing.T, client string) (cases []rebuildCase) {
+	for i, c := range rebuildCases(t) {
+		if client == "Go" || *allRebuilds || i%testenv.Sample(6, 1) == 0 {
+			cases = append(cases, c)
+		}
+	}
+	return cases
+}
+
 // A rebuildWay connects a program to a database, with foreign keys on. The function that it returns sends one request.
 type rebuildWay func(t *testing.T, url string) (send func(sql string) error)
 
@@ -84,7 +95,7 @@ func (connect rebuildWay) run(t *testing.T, url string, steps []rebuildStep) (er
 // checkRebuilds sends the cases through a client, step by step. The client must refuse the steps that the case marks, and
 // must end as SQLite does without those steps.
 func checkRebuilds(t *testing.T, client string, way rebuildWay) {
-	for _, c := range rebuildCases(t) {
+	for _, c := range sampledCases(t, client) {
 		if c.Except[client] != "" {
 			continue
 		}
@@ -105,7 +116,7 @@ func checkRebuilds(t *testing.T, client string, way rebuildWay) {
 // checkScripts passes all statements of a case to send, which may stop at an error or undo statements. mayRefuse, if it is
 // not nil, tells for which further scripts it only has to keep the rows.
 func checkScripts(t *testing.T, send func(t *testing.T, url string, statements []string), mayRefuse func(script string) bool) {
-	for _, c := range rebuildCases(t) {
+	for _, c := range sampledCases(t, "") {
 		if slices.ContainsFunc(c.Steps, func(s rebuildStep) bool { return s.By != "" }) {
 			continue
 		}

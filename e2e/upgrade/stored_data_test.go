@@ -15,6 +15,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 var stored = flag.String("stored", "testdata/format-*", "the folders with data.tgz and want.json that TestStoredData opens")
@@ -58,8 +59,11 @@ func TestStoredData(t *testing.T) {
 	if err != nil || len(samples) == 0 {
 		t.Fatalf("no folder matches %s: %v", *stored, err)
 	}
-	for _, sample := range samples {
+	for i, sample := range samples {
 		t.Run(filepath.Base(sample), func(t *testing.T) {
+			if i < len(samples)-1 {
+				testenv.Long(t)
+			}
 			t.Parallel()
 			openStored(t, sample)
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // linkedPage follows a number with two live queries and a view. Its arguments are the next page and the node's URL.
@@ -31,6 +32,7 @@ const linkedPage = `<!doctype html><a href="/%d">Next</a>
 // TestBackForwardCache follows ten links between pages with live queries, and goes back. The pages that wait in the
 // browser's cache must hold no connections, and must be current once they are restored.
 func TestBackForwardCache(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const links = 10
 	node := harness.StartProcesses(t, 1, "--sqlite-enabled").Nodes()[0]

@@ -13,11 +13,13 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestBoard uses the task board in docs/examples/board as a team would, while each node goes down once. Ana
 // has two browser windows, one of which loads the page from a local file, and Ben has one window.
 func TestBoard(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	t.Run("nodes are killed", func(t *testing.T) {
 		c := harness.StartKeyed(t, harness.APIKey)

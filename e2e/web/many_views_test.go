@@ -8,11 +8,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestManyViews checks that two tabs can write while each has as many live views as the browser has connections to a
 // node.
 func TestManyViews(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := harness.StartProcesses(t, 3)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

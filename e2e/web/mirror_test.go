@@ -15,11 +15,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestMirror checks that docs/examples/mirror.py keeps its SQLite copy equal to the cluster across its own
 // crashes, a gap in the stream, a restore, and a switch to another cluster.
 func TestMirror(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	source := startShop(t, "--wal-segment-max-bytes", "1048576", "--wal-retention-segments", "2", "--live-broadcast-capacity", "16")
 	m := &mirror{t: t, proxy: harness.StartSwitch(t, source.Process), file: filepath.Join(t.TempDir(), "mirror.db")}

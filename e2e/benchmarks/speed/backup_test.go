@@ -17,11 +17,12 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // megabytes sets the amount of test data. A large value turns TestIncrementalBackup into a benchmark:
 //
-//	go test ./e2e/benchmarks/speed -run IncrementalBackup -v -timeout 2h -megabytes 1000
+//	KISSVDB_FULL_TESTS=1 go test ./e2e/benchmarks/speed -run IncrementalBackup -v -timeout 2h -megabytes 1000
 var megabytes = flag.Int("megabytes", 4, "how much of each kind of data is in a backup")
 
 const (
@@ -147,6 +148,7 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 // stores at most 5% of the full size. It allows another megabyte for the fixed overhead of a
 // backup.
 func TestIncrementalBackup(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	node := harness.StartProcesses(t, 1, "--sqlite-enabled").Nodes()[0]
 	d := &backupData{t: t, dir: t.TempDir(), node: node, rng: rand.New(rand.NewPCG(1, 2))}
