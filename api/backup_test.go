@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,8 +68,9 @@ func TestSavedBackups(t *testing.T) {
 	testenv.Until(t, func() bool {
 		f.put("/v1/state/k", `{"value":2}`) // Give the continuous backup a log entry to save.
 		saved := list()
-		all := saved.Backups
-		return !saved.Running && len(all) > 0 && all[len(all)-1].Offset >= offset && all[0].LogUntil != ""
+		// The backup of the cluster's initial state may be saved before or after the requested backup.
+		isRequested := func(b archive.Saved) bool { return b.Offset >= offset }
+		return !saved.Running && slices.ContainsFunc(saved.Backups, isRequested) && saved.Backups[0].LogUntil != ""
 	})
 
 	if err := os.WriteFile(target.Name+"KISSVDB-BACKUPS", []byte("something else"), 0o600); err != nil {
