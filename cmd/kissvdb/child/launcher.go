@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -20,9 +21,9 @@ const launcherFlag = "--launch-subprocess"
 // subprocess. The reaper can thereby know the id of the subprocess before that has children. Go cannot wait between fork
 // and exec, and a shell in this role would change the environment. A nil launcher does nothing.
 type launcher struct {
-	cmd    *exec.Cmd
-	path   string // the path of the subprocess
-	socket *os.File
+	cmd          *exec.Cmd
+	path         string   // the path of the subprocess
+	socket, peer *os.File // the ends of the socket for this process and for the launcher
 }
 
 // Launch does the work of a launcher, and returns only if this process is not one. A program that calls Parent.Run must
@@ -58,24 +59,25 @@ func insertLauncher(cmd *exec.Cmd) *launcher {
 	}
 	unix.CloseOnExec(ends[0])
 	unix.CloseOnExec(ends[1])
-	l := &launcher{cmd: cmd, path: cmd.Path, socket: os.NewFile(uintptr(ends[0]), "launcher")}
-	cmd.ExtraFiles = append(inheritedFiles(), os.NewFile(uintptr(ends[1]), "parent"))
+	l := &launcher{cmd: cmd, path: cmd.Path}
+	l.socket, l.peer = os.NewFile(uintptr(ends[0]), "launcher"), os.NewFile(uintptr(ends[1]), "parent")
+	cmd.ExtraFiles = append(slices.Clone(inheritedFiles()), l.peer)
 	socket := strconv.Itoa(syscall.Stderr + len(cmd.ExtraFiles))
 	cmd.Path, cmd.Args = self, slices.Concat([]string{self, launcherFlag, socket, cmd.Path}, cmd.Args)
 	return l
 }
 
-// inheritedFiles returns copies of the consecutive descriptors after standard error that this process has inherited.
-// The subprocess inherits them too, so the socket must not take the place of one.
-func inheritedFiles() (files []*os.File) {
+// inheritedFiles returns the consecutive descriptors after standard error that this process has inherited.
+// The subprocess inherits them too, so the socket must not take the place of one. They are neither copied nor closed,
+// because closing any descriptor of a file releases the record locks of this process on it.
+var inheritedFiles = sync.OnceValue(func() (files []*os.File) {
 	for fd := uintptr(syscall.Stderr + 1); ; fd++ {
 		if flags, err := unix.FcntlInt(fd, unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC != 0 {
 			return files
 		}
-		duplicate, _ := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) // Without free descriptors, the start fails anyway.
-		files = append(files, os.NewFile(uintptr(duplicate), "inherited"))
+		files = append(files, os.NewFile(fd, "inherited"))
 	}
-}
+})
 
 // release lets the started launcher run the subprocess, and waits until it has. If it cannot, release waits for its exit,
 // and returns the error that exec.Cmd.Start has for that subprocess.
@@ -83,7 +85,7 @@ func (l *launcher) release() error {
 	if l == nil {
 		return nil
 	}
-	l.cmd.ExtraFiles[len(l.cmd.ExtraFiles)-1].Close()
+	l.peer.Close()
 	fmt.Fprintln(l.socket)
 	var errno syscall.Errno
 	if scanned, _ := fmt.Fscan(l.socket, &errno); scanned == 0 {
@@ -93,11 +95,10 @@ func (l *launcher) release() error {
 	return &os.PathError{Op: "fork/exec", Path: l.path, Err: errno}
 }
 
-// close closes the files of l.
+// close closes both ends of the socket.
 func (l *launcher) close() {
 	if l != nil {
-		for _, f := range append(l.cmd.ExtraFiles, l.socket) {
-			f.Close()
-		}
+		l.socket.Close()
+		l.peer.Close()
 	}
 }

@@ -103,6 +103,33 @@ func TestLockLeavesNoTrace(t *testing.T) {
 	}
 }
 
+// TestWorkerKeepsRecordLocks checks that a worker keeps its record lock on an inherited file, which closing any descriptor
+// of that file would release.
+func TestWorkerKeepsRecordLocks(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip(err)
+	}
+	_, port := serveOnFreePort(t, "--logs", "error")
+	for range 2 {
+		if _, stderr, code := runOnce("queue", "push", "q", "1", "--port", port); code != exitOK {
+			t.Fatal(stderr)
+		}
+	}
+	const wrapper = "import fcntl, os, sys; fcntl.lockf(3, fcntl.LOCK_EX); os.execv(sys.argv[1], sys.argv[1:])"
+	file, err := os.Create(filepath.Join(t.TempDir(), "lock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	cmd := exec.Command("python3", "-c", wrapper, os.Args[0],
+		"queue", "work", "q", "--limit", "2", "--port", port, "--", "sh", "-c", "cat /proc/$PPID/fdinfo/3")
+	cmd.Env, cmd.ExtraFiles = []string{asProgram + "=1", "PATH=" + os.Getenv("PATH")}, []*os.File{file}
+	if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "POSIX") != 2 {
+		t.Errorf("not both jobs have run under the lock: %v: %s", err, out)
+	}
+}
+
 // TestLockCannotExec checks the error for a program that exists, but that the kernel refuses.
 func TestLockCannotExec(t *testing.T) {
 	t.Parallel()
