@@ -130,7 +130,7 @@ func TestVersionIsThatOfTheProgram(t *testing.T) {
 	chart, err := loader.Load(chartDir)
 	must(t, err)
 	for _, version := range []string{chart.Metadata.Version, chart.Metadata.AppVersion} {
-		if !strings.Contains(readFile(t, chartDir+"/../version.go"), `const version = "`+version+`"`) {
+		if !strings.Contains(readFile(t, chartDir+"/../commands/version.go"), `const version = "`+version+`"`) {
 			t.Errorf("Chart.yaml has version %s, version.go another", version)
 		}
 	}
