@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -69,6 +70,8 @@ type bodyReader struct {
 	large bool
 	// waited is true if the request has waited for memory.
 	waited bool
+	// isUpload is true if the timeout applies to each part of the body, instead of the whole body.
+	isUpload bool
 }
 
 // expect sets the read deadline for the body, and rejects a Content-Length above the limit. Even routes
@@ -196,6 +199,10 @@ func (b *bodyReader) receive(r *http.Request) error {
 
 // readPart reads into the free part of b.buf.
 func (b *bodyReader) readPart(r *http.Request) (int, error) {
+	if b.isUpload {
+		b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
+		b.w.setWriteDeadline(time.Now().Add(requestPhases * b.limits.timeout))
+	}
 	if len(b.buf) <= smallTransfer {
 		return r.Body.Read(b.buf[len(b.buf):min(cap(b.buf), smallTransfer+1)])
 	}
@@ -312,6 +319,9 @@ func (b *bodyReader) awaitLargeTurn(r *http.Request, size int) error {
 		return nil
 	}
 	b.w.transfer.Yield()
+	if b.isUpload {
+		b.w.setReadDeadline(time.Time{}) // The wait may take as long as the timeout.
+	}
 	if err := b.awaitSlot(r, b.w.meter, access.LargeBodies); err != nil {
 		return err
 	}
@@ -340,7 +350,7 @@ func (b *bodyReader) awaitSlot(r *http.Request, m *meter, pool access.Pool) erro
 		return m.enter(pool, briefWait)
 	}
 	defer release()
-	return m.enter(pool, b.limits.timeout/2)
+	return m.enter(pool, cmp.Or(m.patience, b.limits.timeout/2))
 }
 
 // awaitMemory waits until the request may hold n bytes. The wait does not count against the time for the response.
@@ -364,6 +374,9 @@ func (b *bodyReader) end(err error) error {
 		return nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		b.w.closeConn()
+		if b.isUpload {
+			return fault.New(fault.RequestTimeout, "the upload has made no progress for %s", b.limits.timeout)
+		}
 		return fault.New(fault.RequestTimeout, "the body did not arrive within %s", b.limits.timeout)
 	}
 	return fault.New(fault.InvalidArgument, "the body could not be read: %v", err)

@@ -15,10 +15,10 @@ var (
 	corsMaxAge        = []string{"600"}
 
 	corsAllowed = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, " +
-		"Last-Event-ID, Kiss-Cluster, Kiss-Min-Offset, Kiss-Max-Stale, " +
+		"Range, If-Range, Last-Event-ID, Kiss-Cluster, Kiss-Min-Offset, Kiss-Max-Stale, " +
 		"Kiss-Strict, Kiss-Step, Kiss-Drafts, Kiss-Busy-Timeout, Kiss-Statement-Timeout, X-Request-Id, *"}
 	corsExposed = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, " +
-		"Kiss-Stale, Kiss-Step, Kiss-Drafts, Retry-After, X-Request-Id, Date, ETag"}
+		"Kiss-Stale, Kiss-Step, Kiss-Drafts, Retry-After, X-Request-Id, Date, ETag, Content-Disposition, Content-Range, Kiss-File"}
 )
 
 // cors decides which web pages from other origins may read responses. The CORS headers list header names

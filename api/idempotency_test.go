@@ -112,6 +112,7 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 	for i := range writeRequests {
 		again(i)
 	}
+	covered["uploadFile"] = true // It needs a token; see TestUploadIsReplayed.
 	for path, item := range f.spec.Paths.Map() {
 		for method, op := range item.Operations() {
 			describesKey(t, method+" "+path, op, covered[op.OperationID])

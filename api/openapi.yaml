@@ -56,6 +56,8 @@ tags:
     description: Health, metrics and these pages
   - name: sql
     description: One SQLite database; needs SQLITE_ENABLED
+  - name: file
+    description: Blobs of the SQL database as raw bytes, through the texts of a statement set; needs SQLITE_ENABLED
   - name: libsql
     description: Access to the SQL database for libSQL clients, through the Hrana protocol; needs SQLITE_ENABLED
 
@@ -2743,6 +2745,135 @@ paths:
         '504': {$ref: '#/components/responses/Unknown'}
         '507': {$ref: '#/components/responses/InsufficientStorage'}
 
+  /v1/file/{name}:
+    parameters:
+      - name: name
+        in: path
+        required: true
+        description: The name of a text in the statement set of the token, or in the public set for a download without a credential.
+        schema: {type: string}
+      - name: values
+        in: query
+        description: |
+          The parameters of the text, each as a member of the query string, as in `?id=7`. They are bound as text. A name must
+          begin with an ASCII letter. `min_offset`, `wait_ms`, `consistency` and `strict` keep their meaning, and are not bound.
+        style: form
+        explode: true
+        schema: {type: object, additionalProperties: {type: string}}
+    post:
+      tags: [file]
+      operationId: uploadFile
+      summary: Call a write with the body as a blob
+      description: |
+        Works like `CALL name` on `/v1/sql/exec`. The body is the blob `:body`, and its `Content-Type` is the text `:type`, by default
+        `application/octet-stream`. The query string cannot set these two. The request times out only if no part of its body
+        arrives for REQUEST_TIMEOUT_SECS.
+
+        The uploads of a bearer with a rate have an account of their own with that rate. An upload waits for its turn, and gets 429
+        only if that would take longer than REQUEST_TIMEOUT_SECS, or if 250 uploads of the bearer are open.
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/BusyTimeout'
+        - $ref: '#/components/parameters/MaxStale'
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        '200':
+          description: The result of the text's last statement.
+          headers:
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SQLDone'}
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+    get:
+      tags: [file]
+      operationId: downloadFile
+      summary: Call a query, and get the blob in its row
+      description: |
+        Works like `CALL name` on `/v1/sql/query`, also for `HEAD`, a range and a 304. The query must return at most one row:
+
+        | column | use |
+        |---|---|
+        | `body` | The response's body, a blob or a text. NULL means that there is no file. |
+        | `type` | Optional: `Content-Type`. NULL, a multipart type, more than 512 bytes and anything but a media type become `application/octet-stream`. |
+        | `name` | Optional: its first 512 bytes are the `filename` in `Content-Disposition: inline`. |
+        | `max_age` | Optional: the seconds for which a cache may keep the file. `Cache-Control` is then `public` for a visitor and `private` for a bearer. Without it, it is `private, no-cache`. |
+
+        The response has `Content-Security-Policy: sandbox`, `X-Content-Type-Options: nosniff` and `Vary: Authorization`, and is never
+        compressed. It is cut off if the client accepts nothing for two minutes, or for three seconds while other downloads need its memory.
+
+        Downloads have an account of their own, like uploads, in which requests and bytes count a tenth.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/MinOffset'
+        - $ref: '#/components/parameters/WaitMs'
+        - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/MaxStale'
+        - {name: Range, in: header, description: 'The bytes to send, as in `bytes=0-1023`.', schema: {type: string}}
+        - {name: If-Range, in: header, description: The `ETag` for which `Range` holds. Another file is sent whole., schema: {type: string}}
+        - {name: If-None-Match, in: header, description: The `ETag` of the file that the client has., schema: {type: string}}
+      responses:
+        '200': {$ref: '#/components/responses/File'}
+        '206': {$ref: '#/components/responses/File'}
+        '304':
+          description: The file matches `If-None-Match`.
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404':
+          description: '`not_found`: the query has found no file. `not_enabled`: SQL is off.'
+          headers:
+            Kiss-File:
+              description: Tells a missing file from the 404 of a node that lacks this route.
+              schema: {type: string, enum: [missing]}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Error'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '412':
+          description: '`revision_mismatch`: the file does not match `If-Match`.'
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Error'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '416':
+          description: '`invalid_argument`: `Range` is malformed, or lies outside the file.'
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Error'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+    head:
+      tags: [file]
+      operationId: headFile
+      summary: Like GET, but return only the headers
+      responses:
+        '200': {$ref: '#/components/responses/Head'}
+        default: {$ref: '#/components/responses/Head'}
+
   /v2:
     get:
       tags: [libsql]
@@ -3746,6 +3877,22 @@ components:
             x-closed: true
             properties:
               ok: {type: boolean, enum: [true]}
+    File:
+      description: The file, or the requested part of it.
+      headers:
+        ETag:
+          description: A hash of the whole file, which is the same on all nodes.
+          schema: {type: string}
+        Content-Disposition:
+          description: The name of the file, if it has one.
+          schema: {type: string}
+        Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+        Kiss-Node: {$ref: '#/components/headers/KissNode'}
+        Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+        X-Request-Id: {$ref: '#/components/headers/RequestId'}
+      content:
+        '*/*':
+          schema: {type: string, format: binary}
     Head:
       description: The status and headers of GET, without a body.
       headers:

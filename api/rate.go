@@ -34,6 +34,8 @@ type meter struct {
 	ctx     context.Context // the request's context
 	header  http.Header     // the response header, which receives Retry-After
 
+	// patience, if not zero, replaces the usual limit on the wait for a concurrency slot.
+	patience time.Duration
 	// paid is the number of body bytes already charged. They are not charged again when they are stored.
 	paid atomic.Int64
 	// releases holds the functions that release the request's concurrency slots when it ends.
@@ -70,7 +72,7 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 		return nil
 	}
 	m := &meter{
-		limiter: rr.limiter, token: token, refused: rr.metrics.RateLimited,
+		limiter: rr.limiter, token: rt.accountFor(token), refused: rr.metrics.RateLimited,
 		ctx: r.Context(), header: w.Header(),
 	}
 	if err := m.admit(r, rt); err != nil {
@@ -84,6 +86,9 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 
 // admit charges r to the token, or returns an error if the token has exceeded a rate limit.
 func (m *meter) admit(r *request, rt *route) error {
+	if rt != nil && rt.isFile {
+		return m.admitFile(r, rt)
+	}
 	var c cost
 	if rt != nil {
 		c = rt.costFor(m.token)

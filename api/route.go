@@ -40,6 +40,8 @@ type route struct {
 	untraced  bool
 	// admitsVisitors is set by the option orVisitors.
 	admitsVisitors bool
+	// isFile is set by the option carriesFile.
+	isFile bool
 	// anyStaleness is true if the route serves data, but ignores Kiss-Max-Stale.
 	anyStaleness bool
 	cost         cost
@@ -197,6 +199,10 @@ func poolsItself(rt *route) { rt.cost.pooled, rt.cost.poolsItself = true, true }
 // streams declares that a route sends events for as long as its client stays.
 func streams(rt *route) { rt.isStream = true }
 
+// carriesFile declares that a route uploads or downloads a file. Its query string may have any names, and its requests
+// are charged to an account of their own. The route must be pooled, and its path must name the call.
+func carriesFile(rt *route) { rt.isFile = true }
+
 // writesSQLIf declares that only the body tells whether a request may wait for the SQL write lock. The function is
 // given the start of a large body, and later all of it.
 func writesSQLIf(writesSQL func(start []byte) bool) routeOption {
@@ -208,9 +214,11 @@ func (rt *route) memoryKind() budget.Kind {
 	switch {
 	case rt != nil && rt.isStream:
 		return budget.Streams
+	case rt != nil && rt.isFile && !rt.writes():
+		return budget.Downloads
 	case rt == nil || !rt.writes():
 		return budget.Reads
-	case strings.HasPrefix(rt.pattern, "/v1/sql/"):
+	case rt.isFile || strings.HasPrefix(rt.pattern, "/v1/sql/"):
 		return budget.SQLWrites
 	}
 	return budget.Writes

@@ -110,7 +110,7 @@ func (h *handlers) embedRoutes() []*route {
 	}
 }
 
-// sqlRoutes returns the routes for SQL, including libSQL's protocol.
+// sqlRoutes returns the routes for SQL, including files and libSQL's protocol.
 func (h *handlers) sqlRoutes() []*route {
 	withSQL := requires(h.sql.db.CheckEnabled)
 	takesStatements := takes(wire.ShapeOf[execBody]().With("statements", wire.ShapeOf[writeBody]()))
@@ -128,6 +128,9 @@ func (h *handlers) sqlRoutes() []*route {
 		post("/v1/sql/commit", h.sql.commit, writesPerItem, renews, withSQL, takesTransaction),
 		post("/v1/sql/abort", h.sql.abort, writes("*"), withSQL),
 		post("/v1/sql/rollback", h.sql.rollback, writesPerItem, renews, withSQL, takesTransaction),
+
+		post("/v1/file/{name}", h.sql.uploadFile, orCalls(writes("sql")), carriesFile, pooled(access.Calls), withSQL),
+		get("/v1/file/{name}", h.sql.downloadFile, orCalls(reads("sql")), orVisitors, carriesFile, scans, queries, withSQL),
 
 		get("/v2", h.sql.hranaVersion),
 		get("/v3", h.sql.hranaVersion),

@@ -27,6 +27,7 @@
 //	embed.go                                 embedded collections, and questions to them
 //	vector*.go                               vectors
 //	sql*.go                                  SQL
+//	file*.go                                 uploads and downloads of blobs
 //	hrana.go                                 libSQL's protocol, which package hrana implements
 //	tx.go                                    transactions
 //	stream*.go                               the event stream

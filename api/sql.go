@@ -157,6 +157,11 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	return h.serveExec(w, r, x)
+}
+
+// serveExec runs x, and responds with its results.
+func (h *sqlHandlers) serveExec(w *response, r *request, x exec) error {
 	script := x.IsScript() // A list of statements may become a script when it runs, but keeps its kind of response.
 	res, err := h.run(w, r, &x)
 	auditSQL(w, r, err, string(x.Transaction), x.SQLExec)

@@ -45,6 +45,9 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 		}
 		c.strict = c.strict || text == "1"
 	}
+	if c.route.isFile {
+		return nil
+	}
 	var unknown []string
 	for name := range q.values {
 		if !slices.Contains(c.route.params, name) && !slices.Contains(commonParams, name) {

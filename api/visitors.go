@@ -51,8 +51,10 @@ const reasonWithheld = "only a request with a credential gets the reason"
 
 // visitors holds what the requests of all visitors share. Decision 65 explains their limits.
 type visitors struct {
-	tokens  *access.Visitors
-	crowd   *crowd
+	tokens *access.Visitors
+	// The queries of downloads form a crowd of their own.
+	crowd, downloads *crowd
+
 	limiter *access.Limiter
 	refused prometheus.Counter
 	proxies []netip.Prefix
@@ -78,8 +80,11 @@ func newVisitors(cfg *Config, memory *budget.Budget, limiter *access.Limiter, re
 		bodies.maxBytes, bodies.setting = maxVisitorBody, "the limit without a credential"
 	}
 	tokens := access.NewVisitors(cfg.Public.Set, cfg.Public.Rate)
+	newCrowd := func(account *access.Token) *crowd {
+		return &crowd{account: account, limiter: limiter, refused: refused}
+	}
 	return &visitors{
-		tokens: tokens, crowd: &crowd{account: tokens.Crowd(), limiter: limiter, refused: refused}, proxies: cfg.Public.TrustedProxies,
+		tokens: tokens, crowd: newCrowd(tokens.Crowd()), downloads: newCrowd(tokens.Crowd().Downloads()), proxies: cfg.Public.TrustedProxies,
 		limiter: limiter, refused: refused, bodies: bodies, budget: memory.Part(transferShare), maxConns: int64(cfg.MaxConns),
 		log: cfg.Logger,
 	}
@@ -99,12 +104,15 @@ func (v *visitors) mayAdmit(r *http.Request, rt *route, unauthorized error) bool
 func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 	token := v.tokens.Token(v.addressOf(r))
 	r.bearer = bearer{token: token, principal: token.Principal}
-	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), v.crowd.gateFor(w)))
+	crowd := v.crowd
+	if rt.isFile {
+		crowd, r.calls = v.downloads, true
+	}
+	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), crowd.gateFor(w)))
 	r.body.limits = v.bodies
 	w.join(v.budget, rt.memoryKind(), r.Request)
 
-	size := min(max(r.ContentLength, 0), int64(v.bodies.maxBytes))
-	if wait := v.limiter.Admit(token, access.Request{Bytes: size}); wait > 0 {
+	if wait := v.charge(r, rt); wait > 0 {
 		err = errRateLimited(w.Header(), v.refused, wait, exceededPublicRate)
 	} else if headerBytes(r.Request) > maxVisitorHeader {
 		err = fault.New(fault.PayloadTooLarge, "the request's header is too large")
@@ -115,6 +123,16 @@ func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 		w.setReadDeadline(time.Now().Add(lingerTime)) // net/http reads the body before it responds.
 	}
 	return err
+}
+
+// charge charges r to its address, or returns the time until the rate allows it. A download is left to meter.admitFile, which
+// limits the downloads that wait for their rate.
+func (v *visitors) charge(r *request, rt *route) (wait time.Duration) {
+	if rt.isFile {
+		return 0
+	}
+	size := min(max(r.ContentLength, 0), int64(v.bodies.maxBytes))
+	return v.limiter.Admit(r.bearer.token, access.Request{Bytes: size})
 }
 
 // addressOf returns the address whose rate applies to r. It warns if that address may be a proxy's.

@@ -55,8 +55,8 @@ func newPublicFixture(t *testing.T, change func(*Config)) *fixture {
 
 func from(address string) headers { return headers{"X-Forwarded-For": address} }
 
-// TestVisitorsReachOnlyTwoRoutes walks the routing table without a credential.
-func TestVisitorsReachOnlyTwoRoutes(t *testing.T) {
+// TestVisitorsReachOnlyTheirRoutes walks the routing table without a credential. The name of a download is not in the set.
+func TestVisitorsReachOnlyTheirRoutes(t *testing.T) {
 	t.Parallel()
 	f, closed := newPublicFixture(t, nil), newPublicFixture(t, func(c *Config) { c.Public = nil })
 	bodies := []string{

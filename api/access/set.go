@@ -56,6 +56,15 @@ func CheckSetName(name string) error {
 
 // Bind is like Statement.Bind for sql, which is the text that has the given name in the set.
 func (s *Set) Bind(name, sql string, object jsontext.Value) (iter.Seq[record.SQLStatement], error) {
+	return s.bind(name, sql, object, nil)
+}
+
+// BindUpload is like Bind, and binds body as the blob BodyParam.
+func (s *Set) BindUpload(name, sql string, object jsontext.Value, body []byte) (iter.Seq[record.SQLStatement], error) {
+	return s.bind(name, sql, object, &record.SQLValue{Type: record.SQLBlob, Bytes: body})
+}
+
+func (s *Set) bind(name, sql string, object jsontext.Value, upload *record.SQLValue) (iter.Seq[record.SQLStatement], error) {
 	text, err := s.texts.parse(name, sql)
 	if s.public && (err != nil || !text.isPublic) {
 		return nil, ErrNotPublic
@@ -66,7 +75,7 @@ func (s *Set) Bind(name, sql string, object jsontext.Value) (iter.Seq[record.SQL
 	if err != nil {
 		return nil, fault.New(fault.InvalidArgument, "%v", err)
 	}
-	return text.bind(object, s.signed)
+	return text.bind(object, upload, s.signed)
 }
 
 func (s *Set) signed(name string) (record.SQLValue, bool) {

@@ -52,7 +52,7 @@ func (s *Statement) Bind(object jsontext.Value) (record.SQLStatement, error) {
 	if s.unusable != nil {
 		return record.SQLStatement{}, fault.New(fault.InvalidArgument, "%v", s.unusable)
 	}
-	statements, err := s.text.bind(object, s.signed)
+	statements, err := s.text.bind(object, nil, s.signed)
 	if err != nil {
 		return record.SQLStatement{}, err
 	}

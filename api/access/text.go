@@ -159,8 +159,8 @@ func (t *Text) checkSigned(signed signedParams) error {
 }
 
 // bind returns the statements with the values of their parameters, given the JSON object that the bearer has sent, or
-// nil. It ignores values that t does not use. signed must have passed checkSigned.
-func (t *Text) bind(object jsontext.Value, signed signedParams) (iter.Seq[record.SQLStatement], error) {
+// nil. It ignores values that t does not use. signed must have passed checkSigned. upload, if not nil, is the value of BodyParam.
+func (t *Text) bind(object jsontext.Value, upload *record.SQLValue, signed signedParams) (iter.Seq[record.SQLStatement], error) {
 	sent, err := t.decodeSent(object)
 	if err != nil {
 		return nil, err
@@ -168,6 +168,9 @@ func (t *Text) bind(object jsontext.Value, signed signedParams) (iter.Seq[record
 	values := func(name string) (record.SQLValue, bool) {
 		if isSignedParam(name) {
 			return signed(name)
+		}
+		if upload != nil && name == BodyParam {
+			return *upload, true
 		}
 		return sent.Get(name)
 	}
