@@ -2276,7 +2276,7 @@ paths:
       summary: Run a query
       description: |
         One `SELECT`, `WITH`, `VALUES`, `EXPLAIN`, or a `PRAGMA` that only reads. It sees the tables as they are at `Kiss-Offset`.
-        Statements that write are refused.
+        Statements that write are refused. The answer may have 10,000 rows and 4 MiB, or a single row of up to 9 MiB.
 
         With `Accept: application/x-ndjson`, the answer is not limited: the first line has `columns` and `types`, and each further line is
         a row. If an error occurs, it is the last line, an object with `error`. Within a `transaction`, such an answer is
@@ -2416,11 +2416,13 @@ paths:
 
         | subject | limit |
         |---|---|
+        | value or row | 8 MiB; 2 MiB until all members are upgraded from 0.9.0 |
+        | text of a statement | 2 MiB |
         | pattern of `LIKE` or `GLOB` | 1,000 bytes |
         | pattern of `REGEXP` | 1,000 bytes, and about 478 plain characters; classes, alternatives and repetitions count as several |
         | depth of an expression | 1,000 |
         | terms of a compound `SELECT` | 500 |
-        | rows that a request returns, with 16 bytes for each value besides its text or blob | 8 MiB |
+        | rows that a request returns, with 16 bytes for each value besides its text or blob | 8 MiB, or a single row of up to 9 MiB |
         | names of the returned columns, or of the changed tables | 8 MiB |
         | statements in a script | 1,048,576 |
         | statements and parameters of a request, with a copy of a named value for each statement | 20 to 32 MiB, depending on the node's memory |

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/cluster"
@@ -312,6 +314,16 @@ func (f *formats) discover(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// explain adds advice to the refusal of a write if a limit applies only because the log has an older format. It returns
+// other errors unchanged.
+func (f *formats) explain(err error) error {
+	refusal, ok := errors.AsType[*fault.Error](err)
+	if !ok || f.used() >= record.FormatLargeValues {
+		return err
+	}
+	return sqlite.AdviseUpgrade(refusal)
 }
 
 // checkJoiningFormat returns an error if the joining node that sent encodedInfo would not understand the

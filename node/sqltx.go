@@ -162,7 +162,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) 
 	}
 	t.advance(&a)
 	if a.Result.Fault != nil {
-		return a.Result, a.Result.Fault.At(a.Result.Offset)
+		return a.Result, t.s.n.formats.explain(a.Result.Fault.At(a.Result.Offset))
 	}
 	return a.Result, nil
 }

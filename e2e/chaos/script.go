@@ -23,7 +23,7 @@ func flaws() []flaw {
 		{sql: orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
 		{sql: "DELETE FROM accounts", code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
 		{sql: "UPDATE OR ROLLBACK accounts SET id = 0", code: "SQLITE_CONSTRAINT_UNIQUE", ends: true},
-		{sql: "UPDATE accounts SET list = zeroblob(3000000)", code: "SQLITE_TOOBIG", ends: true},
+		{sql: "UPDATE accounts SET list = zeroblob(9000000)", code: "SQLITE_TOOBIG", ends: true},
 		{
 			sql:  "INSERT INTO sorted (place) SELECT * FROM generate_series(1, 5) RETURNING zeroblob(2000000)",
 			code: "SQLITE_TOOBIG", ends: true,

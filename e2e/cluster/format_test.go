@@ -221,6 +221,42 @@ func TestRefusedPollEndsUpgrade(t *testing.T) {
 	slow.Store(false)
 }
 
+// TestLargeValuesAwaitUpgrade checks that the refusal of a large value names its cause until the last member is upgraded.
+func TestLargeValuesAwaitUpgrade(t *testing.T) {
+	t.Parallel()
+	var format atomic.Uint64
+	format.Store(record.FormatLargeValues - 1)
+	c := harness.Start(t, 3, harness.Options{
+		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(id string, h *node.Hooks) {
+			if id == "n3" {
+				h.Format = format.Load()
+			}
+		},
+	})
+	first, last := c.Members()[0], c.Members()[2]
+	first.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	const insert, advice = "INSERT INTO t VALUES (randomblob(8000000))", "until all members are upgraded"
+	if _, err := first.Exec(t, insert); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("before the upgrade, a write has ended with %v", err)
+	}
+	tx, _, err := first.Node.SQL.Begin(c.Context(), nil, record.SQLImmediate, node.MaxSQLTimeout, &node.Write{})
+	c.Must(err)
+	x := record.NewSQLExec(record.SQLStatement{SQL: []byte(insert)})
+	if _, err := tx.Exec(c.Context(), x, &node.Write{}); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("before the upgrade, a write in a transaction has ended with %v", err)
+	}
+
+	last.Kill()
+	upgrade(c, last, &format)
+	_, err = first.Exec(t, insert)
+	c.Must(err)
+	_, err = first.Exec(t, "INSERT INTO t VALUES (randomblob(9000000))")
+	if err == nil || strings.Contains(err.Error(), advice) {
+		t.Errorf("after the upgrade, a write of 9 MB has ended with %v", err)
+	}
+}
+
 // slowMachine applies each entry late while slow is true.
 type slowMachine struct {
 	*fsm.FSM

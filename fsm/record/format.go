@@ -315,4 +315,8 @@ const (
 	// FormatChangedKeys is the format from which a transaction that has turned foreign keys off checks only the
 	// references that its changes may have broken.
 	FormatChangedKeys = 16
+
+	// FormatLargeValues is the format from which an SQL value or row may have 8 MiB instead of 2 MiB, and a write may
+	// return any one row.
+	FormatLargeValues = 16
 )

@@ -75,8 +75,8 @@ func (c *conn) configure() error {
 		return err
 	}
 	for limit, value := range map[sqlite3.LimitCategory]int{
-		sqlite3.LIMIT_LENGTH:              maxLength,
-		sqlite3.LIMIT_SQL_LENGTH:          maxLength,
+		sqlite3.LIMIT_LENGTH:              MaxValueBytes,
+		sqlite3.LIMIT_SQL_LENGTH:          maxStatementBytes,
 		sqlite3.LIMIT_LIKE_PATTERN_LENGTH: maxPattern,
 		sqlite3.LIMIT_EXPR_DEPTH:          maxDepth,
 		sqlite3.LIMIT_ATTACHED:            0,
@@ -84,9 +84,7 @@ func (c *conn) configure() error {
 		c.db.Limit(limit, value)
 	}
 	total := func() int64 { return c.db.TotalChanges() - c.changes }
-	limits := engine.Limits{
-		Length: maxLength, Pattern: maxPattern, SearchSteps: quickSteps + 1, CommandSteps: commandSteps,
-	}
+	limits := engine.Limits{Pattern: maxPattern, SearchSteps: quickSteps + 1, CommandSteps: commandSteps}
 	if err := c.host.Install(c.db, limits); err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 // These constants limit a record. The limits on values and results determine what a record returns on every
 // node, so they must not be configurable. approval.go describes how the limits on steps and growth apply.
 const (
-	// maxLength is the maximum size of a value, a row and a statement in bytes.
-	maxLength = 2 << 20
+	// maxStatementBytes is the maximum size of the text of a statement.
+	maxStatementBytes = 2 << 20
 	// maxPattern is the maximum size of a LIKE or GLOB pattern. The cost of a match is the length of the
 	// pattern times the length of the text.
 	maxPattern = 1000

@@ -151,6 +151,7 @@ func (w *writer) runAtomically(op operation, left *budget) (all execResult, err 
 // run runs the statements of a record.
 func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c := w.c
+	defer c.limitValues(op.rules)()
 	c.host.Now = op.now
 	c.host.Seed(op.seed.secretUnder(op.rules), op.seed.number)
 	if !op.rules.separateRandomness {

@@ -18,6 +18,9 @@ const (
 	smallQuery = 1536 << 10
 	// modestQuery is the largest share that may use the spare room. It suffices for a sort or for a large response.
 	modestQuery = 8 << 20
+	// rowCopies is how many copies of a large row a modest query may hold instead: as a column, as the result of an
+	// expression, and as a collected row.
+	rowCopies = 3
 )
 
 // queryMemory counts the memory of the running queries: their connections, and the rows that they have collected. It
@@ -33,16 +36,23 @@ type queryMemory struct {
 }
 
 // memoryShare is the part of a queryMemory that one Reader holds. Its fields are guarded by queryMemory.mu, except that
-// the user of the Reader may read held.
+// the user of the Reader may read held, and may write largest while the share does not wait.
 type memoryShare struct {
 	held     int64
 	isParked bool   // see queryMemory.park
 	ticket   uint64 // the place in the order of waiters, or 0 if the share has not had to wait
+	largest  int64  // the largest single allocation of the running query
 
 	wanted  int64         // the value of held that a waiter needs
 	granted chan struct{} // closed when a waiter has got what it wants
 
 	awaited time.Time // since when awaitedFor has seen waiters for this share, or zero
+}
+
+// isModest reports whether s may use the spare room to hold the given bytes. The read of a large row grows in a few
+// large steps, whereas a report grows in small ones, and must leave the spare room to others.
+func (s *memoryShare) isModest(bytes int64) bool {
+	return bytes <= max(modestQuery, rowCopies*min(s.largest, maxSoleRowBytes))
 }
 
 func (m *queryMemory) setLimit(bytes int64) {
@@ -118,7 +128,7 @@ func (m *queryMemory) admit(s *memoryShare, bytes int64) bool {
 // admitModest is like admit for the spare room.
 func (m *queryMemory) admitModest(s *memoryShare, bytes int64) bool {
 	spare := max(m.limit/2, minQueryMemory)
-	if bytes > modestQuery || m.countedWith(s, bytes)-spare > m.limit {
+	if !s.isModest(bytes) || m.countedWith(s, bytes)-spare > m.limit {
 		return false
 	}
 	m.resize(s, bytes)
@@ -215,8 +225,10 @@ func (r *Reader) countMemory(d *deadline) (stop func()) {
 	r.countConnection()
 	c, atStart, basic := r.c, r.c.host.Memory(), r.basicMemory()
 	var rowBytes int64
-	mayGrow := func(engineBytes int64) bool {
-		needed := c.host.Memory() + engineBytes + rowBytes
+	r.share.largest = 0
+	mayGrow := func(bytes int64) bool {
+		r.share.largest = max(r.share.largest, bytes)
+		needed := c.host.Memory() + bytes + rowBytes
 		if needed > max(atStart, basic)+smallQuery && !d.interrupted {
 			d.interrupted = !r.readers.memory.raise(&r.share, needed-basic, d.watchdog.Done())
 		}
@@ -224,8 +236,9 @@ func (r *Reader) countMemory(d *deadline) (stop func()) {
 	}
 	c.host.MayGrow = mayGrow
 	c.mayCollect = func(bytes int) bool {
+		allowed := mayGrow(int64(bytes))
 		rowBytes += int64(bytes)
-		return mayGrow(0)
+		return allowed
 	}
 	return func() { c.host.MayGrow, c.mayCollect = nil, nil }
 }

@@ -256,3 +256,28 @@ func TestQueryMemoryIsBounded(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeRowsPassReports(t *testing.T) {
+	withFullNode(t, func(t *testing.T, w *twin) {
+		w.entry(2, "CREATE TABLE files AS SELECT randomblob(8388000) AS body")
+		const limit = 64 << 20
+		m := &w.Queries.memory
+		m.setLimit(limit)
+		var within, exceeding memoryShare
+		m.raise(&within, limit, nil)
+		m.raise(&exceeding, readerMemory, nil)
+		report := w.start(t.Context(), hungryQuery())
+		timed := WithQueryLimits(t.Context(), record.SQLLimits{TimeoutMS: 300})
+		for range 3 {
+			if err := <-w.start(timed, queryOf("SELECT body FROM files")); err != nil {
+				t.Errorf("the read of a large row has ended with %v", err)
+			}
+		}
+		if len(report) > 0 {
+			t.Error("the report has not waited")
+		}
+		m.set(&within, 0)
+		m.set(&exceeding, 0)
+		w.must(<-report)
+	})
+}

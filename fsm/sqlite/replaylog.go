@@ -135,8 +135,8 @@ func (s *Store) hasPosition(p position) (bool, error) {
 // deletes up to maxPruned old entries whose log index is less than the parameter pruned.
 func (l replayLog) saveResults(at position, results []byte, pruned uint64) error {
 	// The combined results of an entry may exceed the size limit for a client's values.
-	l.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
-	defer l.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
+	l.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+MaxValueBytes)
+	defer l.c.db.Limit(sqlite3.LIMIT_LENGTH, MaxValueBytes)
 	// Disable foreign keys while writing the replay log. A client may have declared a foreign key that
 	// references this table, and that key must not interfere.
 	defer l.c.host.SuspendForeignKeys()()
@@ -161,7 +161,7 @@ type savedResults struct {
 // loadResults reads an entry of the replay log.
 func (l replayLog) loadResults(entry uint64) (savedResults, error) {
 	l.c.db.Limit(sqlite3.LIMIT_LENGTH, 1<<30)
-	defer l.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
+	defer l.c.db.Limit(sqlite3.LIMIT_LENGTH, MaxValueBytes)
 	row, err := l.c.queryRow("SELECT chain, results FROM "+replayTable+" WHERE entry = ?", entry)
 	if err != nil {
 		return savedResults{}, err

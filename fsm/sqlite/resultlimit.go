@@ -15,6 +15,9 @@ const (
 	maxRowBytes      = 4 << 20
 	maxReturnedBytes = 8 << 20
 	maxLargeBytes    = 64 << 20
+	// maxSoleRowBytes limits a result that consists of one row. It has room for any stored row, and for expressions
+	// beside its columns.
+	maxSoleRowBytes = MaxValueBytes + 1<<20
 	// maxNameBytes limits the total size of the column names that a request returns, and of the table names in an event.
 	// maxOldNameBytes is that limit before record.FormatSQLMemory. It is below the event log's maximum record size.
 	maxNameBytes    = 8 << 20
@@ -24,6 +27,8 @@ const (
 // resultLimit limits the rows of a query, or of all statements of a request.
 type resultLimit struct {
 	rows, bytes int
+	// soleRow is the size that a result of one row may have, if that is more than bytes.
+	soleRow int
 	// perValue is what each value counts in addition to the content of a text or a blob. It bounds the number of
 	// values, each of which takes 48 bytes of memory.
 	perValue int
@@ -31,8 +36,10 @@ type resultLimit struct {
 	statementNames int
 }
 
-// smallResult returns the limit of a query, and of a write before record.FormatLargeResults.
-func smallResult() resultLimit { return resultLimit{rows: maxRows, bytes: maxRowBytes, perValue: 8} }
+// smallResult returns the limit of a query.
+func smallResult() resultLimit {
+	return resultLimit{rows: maxRows, bytes: maxRowBytes, soleRow: maxSoleRowBytes, perValue: 8}
+}
 
 // largeResult returns the limit of a query for which Query.Large is set.
 func largeResult() resultLimit {
@@ -43,9 +50,13 @@ func largeResult() resultLimit {
 // than a small one. It then takes at most 36 MiB of memory, which is the case if each row consists of one number.
 func resultOfWrite(rules rules) resultLimit {
 	if !rules.largeResults {
-		return smallResult()
+		return resultLimit{rows: maxRows, bytes: maxRowBytes, perValue: 8}
 	}
-	return resultLimit{rows: math.MaxInt, bytes: maxReturnedBytes, perValue: 16, statementNames: maxNameBytes}
+	limit := resultLimit{rows: math.MaxInt, bytes: maxReturnedBytes, perValue: 16, statementNames: maxNameBytes}
+	if rules.largeValues {
+		limit.soleRow = maxSoleRowBytes
+	}
+	return limit
 }
 
 // resultBudget counts the rows that have been returned under a limit.
@@ -67,6 +78,7 @@ func (b *resultBudget) excess() error {
 	switch {
 	case b.rows > b.limit.rows:
 		return refuseAs(sqlite3.TOOBIG, "more than %d rows are returned", b.limit.rows)
+	case b.rows == 1 && b.bytes <= b.limit.soleRow:
 	case b.bytes > b.limit.bytes:
 		return refuseAs(sqlite3.TOOBIG, "more than %d MiB are returned", b.limit.bytes>>20)
 	}

@@ -44,6 +44,7 @@ type rules struct {
 	largeResults       bool // Only the size of the returned rows is limited.
 	savesMemory        bool // Names, sorters and measured records take little memory.
 	checksChangedKeys  bool // Foreign keys are checked only where rows have changed.
+	largeValues        bool // A value or a row may have MaxValueBytes.
 	current            bool // No newer format changes the behavior of records.
 }
 
@@ -88,6 +89,7 @@ func rulesOf(format uint64) rules {
 		largeResults:       format >= record.FormatLargeResults,
 		savesMemory:        format >= record.FormatSQLMemory,
 		checksChangedKeys:  format >= record.FormatChangedKeys,
+		largeValues:        format >= record.FormatLargeValues,
 		current:            format >= record.FormatVersioned,
 	}
 }

@@ -90,7 +90,10 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 
 // checkKeys checks the foreign keys of the transaction, and ends it if they are violated.
 func (s *session) checkKeys(rules rules) (*fault.Error, error) {
-	check := func() error { return s.w.keys.check(rules, nil) }
+	check := func() error {
+		defer s.w.c.limitValues(rules)()
+		return s.w.keys.check(rules, nil)
+	}
 	if err := recovering(check); !errors.Is(err, errUncounted) {
 		return s.endAfter(err)
 	}

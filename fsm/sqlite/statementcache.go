@@ -64,7 +64,6 @@ func (k *statementCache) isPristine(s *statement) bool {
 
 // release must be called after each use of a statement.
 func (k *statementCache) release(s *statement) {
-	k.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	_ = s.Reset() // Reset only repeats the error of the statement's last Step.
 	if k.byText[s.SQL()] != s {
 		_ = s.Close()

@@ -282,7 +282,7 @@ class DBAPITest(unittest.TestCase):
         self.assertEqual(self.db.execute(ALL).fetchall(), [])
 
     def test_large_value_fails_only_its_statement(self):
-        limit = 2 << 20
+        limit = 8 << 20
         self.db.execute(INSERT, [1])
         for value in ("x" * (limit + 1), "é" * (limit // 2 + 1), bytes(limit + 1)):
             for sql in (INSERT, "SELECT ?"):
@@ -293,17 +293,17 @@ class DBAPITest(unittest.TestCase):
 
     def test_large_row_fails_only_the_first_statement(self):
         zeros = "INSERT INTO parent (v) VALUES (zeroblob(?))"
-        self.assertRaises(dbapi.DataError, self.db.executemany, zeros, [[1], [3_000_000]])
+        self.assertRaises(dbapi.DataError, self.db.executemany, zeros, [[1], [9_000_000]])
         self.db.commit()
         self.db.execute("BEGIN")
-        self.assertRaises(dbapi.DataError, self.db.execute, zeros, [3_000_000])
-        self.assertRaises(dbapi.DataError, self.db.execute, "SELECT zeroblob(3000000) || ''")
+        self.assertRaises(dbapi.DataError, self.db.execute, zeros, [9_000_000])
+        self.assertRaises(dbapi.DataError, self.db.execute, "SELECT zeroblob(9000000) || ''")
         self.db.execute(zeros, [2])
         self.db.execute("ROLLBACK")
         self.assertEqual(self.db.execute(ALL).fetchall(), [(1, bytes(1))])
 
     def test_transaction_that_has_lost_its_lock_cannot_commit(self):
-        large = "INSERT INTO parent (v) VALUES (zeroblob(3000000))"
+        large = "INSERT INTO parent (v) VALUES (zeroblob(9000000))"
         for level, begin in [
             (None, lambda: self.db.execute("BEGIN IMMEDIATE")),
             (None, lambda: self.db.execute("BEGIN EXCLUSIVE")),
@@ -318,7 +318,7 @@ class DBAPITest(unittest.TestCase):
 
     def test_ended_transaction_names_its_cause(self):
         for step, cause in [
-            ("INSERT INTO parent (v) VALUES (zeroblob(3000000))", "too big"),
+            ("INSERT INTO parent (v) VALUES (zeroblob(9000000))", "too big"),
             ("INSERT OR ROLLBACK INTO parent (v) VALUES (1)", "UNIQUE constraint failed"),
         ]:
             self.db.execute(INSERT, [1])

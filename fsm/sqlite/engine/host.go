@@ -75,10 +75,9 @@ type Host struct {
 
 // Limits holds the store's limits, and the costs that are derived from them. They must be equal on all nodes.
 type Limits struct {
-	Length       int64 // the maximum size of a value in bytes
-	Pattern      int   // the maximum size of a LIKE or GLOB pattern in bytes
-	SearchSteps  int   // the flat cost, in VM steps, of a search whose work cannot be measured
-	CommandSteps int   // the flat cost, in VM steps, of an FTS5 command that processes a whole index
+	Pattern      int // the maximum size of a LIKE or GLOB pattern in bytes
+	SearchSteps  int // the flat cost, in VM steps, of a search whose work cannot be measured
+	CommandSteps int // the flat cost, in VM steps, of an FTS5 command that processes a whole index
 }
 
 // julianMS is the Unix epoch in SQLite's time: milliseconds since -4713-11-24.
@@ -182,7 +181,7 @@ func (h *Host) ReplaceFunctions(db *sqlite3.Conn, totalChanges func() int64) err
 		}),
 		db.CreateFunction("randomblob", 1, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, arg ...sqlite3.Value) {
 			n := max(arg[0].Int64(), 1)
-			if n > h.limits.Length {
+			if n > int64(db.Limit(sqlite3.LIMIT_LENGTH, -1)) { // A negative value only reads the limit.
 				ctx.ResultError(sqlite3.TOOBIG)
 				return
 			}

@@ -16,7 +16,7 @@ from .parse import Statement
 
 Converter = Callable[[bytes], Any]
 
-MAX_VALUE_BYTES = 2 << 20  # the nodes' limit on a text or blob
+MAX_VALUE_BYTES = 8 << 20  # the nodes' limit on a text or blob
 
 _INFINITY = Decimal("9e999")  # JSON has no infinity, so use SQLite's notation.
 
@@ -78,7 +78,7 @@ def _adapt(value: Any, position: int) -> Any:
         ) from None
     # A node would refuse the value too, but would end the transaction.
     if size_of(value) > MAX_VALUE_BYTES:
-        excess = f"parameter {position} has {size_of(value)} bytes, and the limit is 2 MiB"
+        excess = f"parameter {position} has {size_of(value)} bytes, and the limit is 8 MiB"
         raise new_error("sqlite_error", f"string or blob too big: {excess}", "SQLITE_TOOBIG")
     return param(value)
 

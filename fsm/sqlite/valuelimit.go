@@ -1,0 +1,41 @@
+package sqlite
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// Every connection allows values and rows of MaxValueBytes. The writing connection has a lower limit only while it runs a
+// record of an older format, so the limit never depends on which records a connection has run before.
+const (
+	// MaxValueBytes is the maximum size of a value and of a row.
+	MaxValueBytes = 8 << 20
+	// maxOldValueBytes is that size before record.FormatLargeValues.
+	maxOldValueBytes = 2 << 20
+)
+
+// limitValues applies the limit that rules set for values and rows, until restore is called.
+func (c *conn) limitValues(rules rules) (restore func()) {
+	if rules.largeValues {
+		return func() {}
+	}
+	c.db.Limit(sqlite3.LIMIT_LENGTH, maxOldValueBytes)
+	return func() { c.unlessAbandoned(func() { c.db.Limit(sqlite3.LIMIT_LENGTH, MaxValueBytes) }) }
+}
+
+// AdviseUpgrade explains the refusal of a write that has run before record.FormatLargeValues. If a value or a row was too
+// large, it returns a copy of f that names the limits. It returns other faults unchanged.
+func AdviseUpgrade(f *fault.Error) *fault.Error {
+	const tooBig = "string or blob too big"
+	if f.SQLiteCode != codeName(sqlite3.TOOBIG.ExtendedCode()) || !strings.HasSuffix(f.Message, tooBig) {
+		return f
+	}
+	advised := *f
+	advised.Message += fmt.Sprintf(": a value or a row may have %d MiB until all members are upgraded, and then %d MiB",
+		maxOldValueBytes>>20, MaxValueBytes>>20)
+	return &advised
+}
