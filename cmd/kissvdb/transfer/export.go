@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -118,6 +119,7 @@ func (ex *Export) dump(ctx context.Context, format formats.Format, table *sqlTab
 	stmts := func(yield func(row.Statement, error) bool) {
 		for c, err := range sqldump.OfCluster(ctx, db, objects, split, only...) {
 			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sqldb.SequenceTable)
+			warnIfTooLarge(notes, c.Table, c.Values)
 			if table == nil || c.Values != nil && !strings.HasPrefix(c.SQL, intoSequence) {
 				count()
 			}
@@ -135,6 +137,14 @@ func (ex *Export) dump(ctx context.Context, format formats.Format, table *sqlTab
 		err = replaceFile(ex.File, func(f *os.File) error { return sqldump.WriteScript(f, stmts) })
 	}
 	return cmp.Or(err, sqldb.CheckComplete(objects))
+}
+
+// warnIfTooLarge names a row of a table if no import could store it.
+func warnIfTooLarge(notes io.Writer, table string, values []jsontext.Value) {
+	if row.ExceedsRowLimit(values) {
+		fmt.Fprintf(notes, "warning: the row of %s that begins with %s has more than %d MiB, so it cannot be imported\n",
+			table, row.Clip(row.Literal(values[0])), row.MaxRowBytes>>20)
+	}
 }
 
 // checkTable returns an *sqldb.IncompleteError if the exported rows of a table lack their text. The table may be nil.

@@ -113,6 +113,7 @@ func (t *sqlTable) Read(ctx context.Context, c *client.Client) iter.Seq2[row.Row
 			return
 		}
 		for values, err := range db.Rows(ctx, []*sqldb.Table{table}) {
+			warnIfTooLarge(t.Notes, t.Name, values.Values)
 			r := row.Row{}
 			for i, value := range values.Values {
 				if text, ok := row.RawText(value); ok {

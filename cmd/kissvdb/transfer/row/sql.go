@@ -31,6 +31,7 @@ type Statement struct {
 	// SQL is the whole statement or, if values is set, the part of an INSERT before its VALUES clause.
 	SQL    string
 	Values []jsontext.Value
+	Table  string   // the table of Values, if the statement comes from a dump
 	Suffix string   // the text after the VALUES clause
 	Then   []string // further statements that must run in the same transaction
 	// BeforeDeletion is true if a later statement deletes rows, of which this statement may write the only copy.
@@ -74,12 +75,60 @@ func Parameters(values []jsontext.Value) (marks []string, params []any) {
 			marks[i] = Literal(value)
 			continue
 		}
-		if text, ok := RawText(value); ok {
-			marks[i], value = "CAST(? AS TEXT)", QuoteBlob(text)
+		if text, ok := textForBlob(value); ok {
+			// The unary plus removes the affinity of the CAST, which a parameter does not have either.
+			marks[i], value = "+CAST(? AS TEXT)", QuoteBlob(text)
 		}
 		params = append(params, value)
 	}
 	return marks, params
+}
+
+// longText is the size of a JSON string from which its escapes matter for the size of a request.
+const longText = 1 << 10
+
+// textForBlob returns the bytes of a text that must be sent as a blob, because it is not UTF-8, or because its escapes
+// would take more space than base64. Every row that a node can store then fits the default limit of a request.
+func textForBlob(value jsontext.Value) ([]byte, bool) {
+	if value.Kind() != '"' || len(value) < longText || bytes.IndexByte(value, '\\') < 0 {
+		return RawText(value)
+	}
+	text, err := jsontext.AppendUnquote(nil, value)
+	return text, err == nil && len(value) > base64.StdEncoding.EncodedLen(len(text))
+}
+
+// MaxRowBytes is the nodes' limit for a row of a table.
+const MaxRowBytes = 8 << 20
+
+// ExceedsRowLimit reports whether the texts and blobs among values are too large for one row of a table. A table can
+// still have such a row, because a column that is added takes no space in the existing rows.
+func ExceedsRowLimit(values []jsontext.Value) bool {
+	encoded := 0
+	for _, value := range values {
+		encoded += len(value)
+	}
+	if encoded <= MaxRowBytes {
+		return false
+	}
+	size := len(values) // Each column has at least one byte in the header of the row.
+	for _, value := range values {
+		size += contentSize(value)
+	}
+	return size > MaxRowBytes
+}
+
+// contentSize returns the size of a text or a blob, or 0 for any other value.
+func contentSize(value jsontext.Value) int {
+	if text, ok := RawText(value); ok {
+		return len(text)
+	}
+	switch value.Kind() {
+	case '"':
+		return len(Unquote(value))
+	case '{':
+		return len(UnquoteBlob(value))
+	}
+	return 0
 }
 
 // IsInfinite reports whether a number is too large for a REAL.

@@ -110,7 +110,7 @@ func inserts(rows iter.Seq2[sqldb.TableRow, error]) iter.Seq2[row.Statement, err
 					return
 				}
 			}
-			if !yield(row.Statement{SQL: r.Table.Insert(), Values: r.Values}, nil) {
+			if !yield(row.Statement{SQL: r.Table.Insert(), Values: r.Values, Table: r.Table.Name}, nil) {
 				return
 			}
 		}
