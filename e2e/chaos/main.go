@@ -11,6 +11,7 @@
 //	run.go, verify.go, report.go      a run, the checks at its end, and its result
 //	work.go, clients.go               the clients; readers.go and viewer.go follow the stream
 //	ledger.go, transaction.go         transfers between SQL accounts, and SQL transactions
+//	largerows.go                      SQL rows of several megabytes
 //	calls.go                          calls of a statement set whose text keeps changing
 //	drafts.go                         SQL transactions with drafts, and faults at their requests
 //	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
@@ -144,6 +145,6 @@ func processPlan(out io.Writer) plan {
 	return plan{
 		Progress: 10 * time.Second, Majority: majorityTimeout, Nodes: 3, Clients: 6, Overlap: 2, Out: out,
 		Platform: processes{}, Tuning: processTuning,
-		Workload: workload{LargeValue: 30 << 10, BulkRows: 400, Coordinated: true, Products: largeCatalog},
+		Workload: workload{LargeValue: 30 << 10, LargeRows: true, BulkRows: 400, Coordinated: true, Products: largeCatalog},
 	}
 }

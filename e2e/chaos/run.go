@@ -177,6 +177,10 @@ func (r *run) startClients(ctx context.Context, working *sync.WaitGroup) error {
 		random := rand.New(rand.NewPCG(r.Seed, uint64(r.nextID())))
 		working.Go(func() { r.fail(r.cluster.exportSteadily(ctx, random)) })
 	}
+	if r.Workload.LargeRows {
+		w := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
+		working.Go(func() { r.fail(w.storeLargeRows(ctx)) })
+	}
 	return r.startCalls(ctx, working)
 }
 

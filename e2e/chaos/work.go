@@ -36,6 +36,8 @@ type workload struct {
 	Think time.Duration
 	// LargeValue is the size in bytes of the occasional large values that fill the log.
 	LargeValue int
+	// LargeRows adds a client that stores SQL rows of several megabytes.
+	LargeRows bool
 	// BulkRows is the number of rows in the SQL table "bulk", which a trigger rewrites regularly. See tables
 	// in clients.go.
 	BulkRows int

@@ -43,4 +43,24 @@ func TestQueryMemory(t *testing.T) {
 	}
 	queries.Wait()
 	checkPeak(p, limit)
+
+	// The same holds for queries that return a large row.
+	_, err := p.Exec(t, "CREATE TABLE files AS SELECT randomblob(9) AS body UNION ALL SELECT randomblob(8388000)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := func(rowid int) {
+		body := map[string]any{"sql": "SELECT body FROM files WHERE rowid = ?", "params": []int{rowid}}
+		if _, err := p.Do(ctx, http.MethodPost, "/v1/sql/query", body, nil); err != nil {
+			t.Error(err)
+		}
+	}
+	for range 200 {
+		read(1)
+	}
+	for range 40 {
+		queries.Go(func() { read(2) })
+	}
+	queries.Wait()
+	checkPeak(p, limit)
 }

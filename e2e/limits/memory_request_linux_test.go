@@ -40,13 +40,17 @@ func costlyRequests() []costlyRequest {
 		one := object{"sql": "INSERT INTO t VALUES(?)" + strings.Repeat(",(?)", 29_999), "params": make([]int, 30_000)}
 		return object{"statements": slices.Repeat([]object{one}, 80)}
 	}
-	registers := func() any {
+	registers := func(bytes int) func() any {
 		var values strings.Builder
 		for i := range 400 {
-			fmt.Fprintf(&values, "zeroblob(%d)||1,", 2_000_000+i)
+			fmt.Fprintf(&values, "zeroblob(%d)||1,", bytes+i)
 		}
-		return object{"sql": "INSERT INTO t SELECT length(max(" + values.String() + "0))"}
+		return script("INSERT INTO t SELECT length(max("+values.String()+"0))", 1, nil)
 	}
+	largeRow := func() any {
+		return object{"sql": "INSERT INTO t VALUES(?) RETURNING a", "params": []object{{"blob": make([]byte, 8_388_000)}}}
+	}
+	escapes := script("INSERT INTO t VALUES(printf('%.*c', 8388000, char(1))) RETURNING a", 1, nil)
 	const sparse = "INSERT INTO t VALUES(?32766);"
 	return []costlyRequest{
 		{"sparse", exec, script(sparse, 75, object{"32766": 1}), 200, 75, 150},
@@ -54,7 +58,10 @@ func costlyRequests() []costlyRequest {
 		{"parameters", exec, statements, 200, 80 * 30_000, 200},
 		{"selects", exec, script("SELECT:a,:b;", 1_000_000, object{"a": 1, "b": 2}), 400, 0, 200},
 		{"too sparse", exec, script(sparse, 1000, object{"32766": 1}), 413, 0, 50},
-		{"registers", exec, registers, 400, 0, 300},
+		{"registers", exec, registers(2_000_000), 400, 0, 300},
+		{"large registers", exec, registers(8_000_000), 400, 0, 300},
+		{"large row", exec, largeRow, 200, 1, 200},
+		{"escapes", exec, escapes, 200, 1, 300},
 	}
 }
 
