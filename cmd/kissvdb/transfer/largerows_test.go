@@ -51,6 +51,10 @@ func TestLargeRowsRoundTrip(t *testing.T) {
 		if _, err := (&Export{Client: c, From: "sql/files", File: path, Report: &report}).Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		if strings.Contains(report.String(), "warning") {
+			t.Errorf("%s: %s", file, &report)
+		}
+		report.Reset()
 		into, reset := "sql/files", "DELETE FROM files"
 		if slices.Contains([]string{"a.sql", "a.sqlite"}, file) {
 			into, reset = "sql", "DROP TABLE files"
@@ -71,7 +75,7 @@ func TestRestoreLargeRows(t *testing.T) {
 		expectText(t, restore(t.Context(), partial.Restore{}, "sql/files"), "sql/files 2+1")
 		check("a restore")
 		mustRun(t, c, "UPDATE files SET text = NULL")
-		expectText(t, restore(t.Context(), partial.Restore{Overwrite: true}, "sql/files"), "sql/files 3+0")
+		expectText(t, restore(t.Context(), partial.Restore{Overwrite: true}, "sql/files"), "sql/files 3+0!!")
 		check("a restore that overwrites")
 	})
 }
