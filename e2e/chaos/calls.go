@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -77,16 +78,20 @@ func (w *worker) replaceText(ctx context.Context) error {
 	return nil
 }
 
-// call inserts a row through the set. It discards some responses, so that retries are frequent even without faults.
+// call inserts a row through the set, sometimes as an upload. It discards some responses, so that retries are frequent even without faults.
 func (w *worker) call(ctx context.Context) error {
 	row := check.Write{Name: check.SQLRows, Value: w.value()}
 	op := check.Op{Client: w.id, Call: w.history.Now(), Writes: []check.Write{row}}
 	header, body := w.requestHeader(nil), object{"sql": "CALL add", "params": object{"t": row.Value}}
+	path := "/v1/sql/exec"
+	if w.random.IntN(2) == 0 {
+		path = "/v1/file/add?t=" + url.QueryEscape(row.Value)
+	}
 	var err error
 	op.Offset, op.Outcome, err = retry(ctx, func(ctx context.Context) (uint64, error) {
 		c := w.nextNode()
 		c.Header = header
-		offset, err := c.Do(ctx, http.MethodPost, "/v1/sql/exec", body, nil)
+		offset, err := c.Do(ctx, http.MethodPost, path, body, nil)
 		if w.random.IntN(3) == 0 {
 			return 0, errors.New("the response was lost")
 		}

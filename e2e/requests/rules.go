@@ -46,6 +46,8 @@ func isForVisitors(req *grammar.Request) bool {
 	switch path, _, _ := strings.Cut(req.Path, "?"); path {
 	case "/v1/sql/query", "/v1/sql/live":
 		return strings.Contains(req.Body, "CALL ")
+	case "/v1/file/any":
+		return req.Method != http.MethodPost
 	default:
 		return path == "/v1/health" || !strings.HasPrefix(path, "/v1/") && !strings.HasSuffix(path, "/pipeline")
 	}

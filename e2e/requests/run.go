@@ -192,7 +192,7 @@ func (r *runner) consultOracles(req *grammar.Request) (verdicts []verdict, err e
 		// can change the data at any time.
 		return nil, nil
 	}
-	for _, consult := range []oracle{sortOracle, ruleOracle, sqlOracle, callOracle} {
+	for _, consult := range []oracle{sortOracle, ruleOracle, sqlOracle, callOracle, fileOracle} {
 		check, err := consult(r, req)
 		if err != nil {
 			return nil, err
@@ -282,7 +282,8 @@ func (r *runner) checkResponse(c *call) error {
 	if res.Code == http.StatusInternalServerError || res.Code == http.StatusGatewayTimeout {
 		return fail(fmt.Sprint("status ", res.Code), "%s\n%v", res, r.primary.log.latest.Load())
 	}
-	if res.Header().Get("Content-Type") == "application/json" && !json.Valid(res.Body.Bytes()) {
+	isFile := res.Header().Get("Accept-Ranges") != "" // Its uploader has chosen its type.
+	if res.Header().Get("Content-Type") == "application/json" && !isFile && !json.Valid(res.Body.Bytes()) {
 		return fail("the response is not JSON", "%s", res)
 	}
 	return nil

@@ -40,7 +40,7 @@ func TestEveryRouteIsGenerated(t *testing.T) {
 			}
 		}
 	}
-	routes := regexp.MustCompile(`(?m)^  (/v\d/(?:state|doc|embed|vector|sql|tx|stream|pipeline|cursor).*):$`)
+	routes := regexp.MustCompile(`(?m)^  (/v\d/(?:state|doc|embed|vector|sql|file|tx|stream|pipeline|cursor).*):$`)
 	found := routes.FindAllStringSubmatch(string(description), -1)
 	for _, route := range found {
 		pattern := regexp.MustCompile(`\{\w+\}`).ReplaceAllString(route[1], `[^/\n]+`)
