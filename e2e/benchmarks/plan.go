@@ -86,6 +86,7 @@ func plan(bin string, in inputs, s size) []table {
 		{"queries", "", []command{p.drivers("^BenchmarkQueries$")}},
 		{"sets", "", []command{p.cluster("^BenchmarkSets$", 2*s.runs-1, s.keys)}},
 		{"beside", "", []command{p.cluster("^BenchmarkBeside$", s.runs, s.keys)}},
+		{"files", "", []command{p.cluster("^BenchmarkFiles$", s.runs, s.keys)}},
 		{"documents", "", []command{
 			p.bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
 			p.bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),

@@ -18,10 +18,12 @@ import (
 var keys = flag.Int("keys", 1000, "the number of keys in TestStart, and the size of the benchmarks")
 
 // cpuTime returns the CPU time of the process, or 0 on systems other than Linux.
-func cpuTime(p *harness.Process) (used time.Duration) {
+func cpuTime(p *harness.Process) time.Duration { return cpuTimeOf(p.PID()) }
+
+func cpuTimeOf(pid int) (used time.Duration) {
 	// The process name is in parentheses. The 12th and 13th fields after it are the user and system CPU
 	// time, in hundredths of a second.
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:])); len(fields) > 12 {
 		for _, field := range fields[11:13] {
 			ticks, _ := strconv.Atoi(field)
