@@ -52,6 +52,8 @@ type call struct {
 	staleAttempts int
 	// overloaded lists the endpoints that have had too much work for this call.
 	overloaded []*endpoint
+	// search looks for a node with the routes for files.
+	search routeSearch
 	// borrowed is set if the current attempt was taken from the retry budget.
 	borrowed bool
 	// excuse is the latest response in which a node has said why it cannot serve the call at the moment, and excused is the
@@ -166,11 +168,15 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		if err == nil {
 			return nil
 		}
+		start = start.Add(k.request.transfer.endAttempt(sent))
 		if k.replaceToken(err) {
 			continue
 		}
 		if leftStale(err) {
 			k.avoidStale(ctx, e)
+			continue
+		}
+		if k.mayLackFileRoute(err) && k.seekFileRoute(ctx, e) {
 			continue
 		}
 		if k.request.sql.wasRunning(k.attempts, sent, err) {
@@ -214,6 +220,9 @@ func (k *call) destination() destination {
 // pick returns the endpoint for the next attempt, and whether it is healthy. If the destination leaves a choice, it
 // passes over the endpoints that were overloaded for this call.
 func (k *call) pick(to destination) (*endpoint, bool) {
+	if e := k.search.next(); e != nil {
+		return e, false
+	}
 	if e := k.untried(); e != nil {
 		return e, false
 	}
@@ -254,7 +263,7 @@ func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 		k.session.observe(res.header.Get("Kiss-Cluster"), res.offset)
 	}
 	if res.status != http.StatusOK || res.node == "" {
-		err = responseError(res)
+		err = k.request.errorOf(res)
 	}
 	if err := k.rejectStale(res.header, err); err != nil {
 		return nil, err
@@ -399,6 +408,10 @@ func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 		}
 	case ErrTimeout:
 		if k.request.kind != manage {
+			return tryAgain
+		}
+	case ErrMethodNotAllowed:
+		if k.awaitsFileRoute() {
 			return tryAgain
 		}
 	case errNotNode:

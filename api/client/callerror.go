@@ -60,9 +60,9 @@ func (k *call) definitive(err error) bool {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
 		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode, ErrDraftsMissing:
 		return false
-	// These errors depend on the settings of the node that responded. An earlier attempt may have reached a
-	// node with other settings and succeeded there.
-	case ErrPayloadTooLarge, ErrNotEnabled, ErrUnavailable, ErrIdempotencyMismatch:
+	// These errors depend on the settings or the version of the node that responded. An earlier attempt may have
+	// reached a node with other settings and succeeded there.
+	case ErrPayloadTooLarge, ErrNotEnabled, ErrUnavailable, ErrIdempotencyMismatch, ErrMethodNotAllowed:
 		return false
 	}
 	// An earlier attempt at a call of a set may have run another text.

@@ -23,6 +23,8 @@
 // operations of all kinds. A value can be anything that encoding/json supports, and is
 // returned as it was written.
 //
+// [Client.Upload] and [Client.Download] transfer files, which are blobs in SQL tables.
+//
 // [Client.Lock] and [Client.Queue] coordinate programs, even if they use clients in other languages.
 //
 // # Consistency

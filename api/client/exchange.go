@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,8 +38,12 @@ type request struct {
 	method string
 	path   string // the URL-escaped path
 	query  url.Values
-	body   []byte   // the JSON body, or nil
+	body   []byte   // the body, or nil
 	sql    *sqlCall // additional state of an SQL request, or nil
+	// mediaType is the type of the body. Empty means JSON.
+	mediaType string
+	// transfer is the progress of an upload or a download, or nil.
+	transfer *transfer
 	// credential is the API key or token of one attempt, or empty to send none.
 	credential string
 	// lenient allows the node to ignore JSON fields that it does not know.
@@ -121,7 +126,10 @@ func (c *core) newRequest(ctx context.Context, e *endpoint, r *request, header h
 	}
 	maps.Copy(req.Header, header)
 	if r.body != nil {
-		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Content-Type", cmp.Or(r.mediaType, "application/json"))
+	}
+	if len(r.body) > 0 {
+		req.Body = r.transfer.watch(req.Body)
 	}
 	if !r.lenient {
 		req.Header["Kiss-Strict"] = []string{"1"}
@@ -164,8 +172,12 @@ func (c *core) exchange(ctx context.Context, e *endpoint, r *request, header htt
 	if err != nil {
 		return nil, err
 	}
+	body := res.Body
+	if r.kind == read && parsed.status == http.StatusOK {
+		body = r.transfer.watch(body)
+	}
 	parsed.buffer = newBuffer()
-	if _, err := parsed.buffer.ReadFrom(io.LimitReader(res.Body, maxResponse)); err != nil {
+	if _, err := parsed.buffer.ReadFrom(io.LimitReader(body, maxResponse)); err != nil {
 		return nil, fmt.Errorf("the response of %s was cut off: %w", e.url, err)
 	}
 	parsed.body = parsed.buffer.Bytes()

@@ -94,9 +94,12 @@ func (k *call) callsSet() bool {
 	return claims != nil && claims.sql()["statements"] == nil && k.request.hasSQLCall()
 }
 
-// hasSQLCall reports whether r contains the SQL statement CALL. It parses the HTTP request, so that it works for
-// [Client.Call] too.
+// hasSQLCall reports whether r contains the SQL statement CALL, or stands for it as a file's request does. It parses
+// the HTTP request, so that it works for [Client.Call] too.
 func (r *request) hasSQLCall() bool {
+	if strings.HasPrefix(r.path, "/v1/file/") {
+		return true
+	}
 	if !strings.HasPrefix(r.path, "/v1/sql/") {
 		return false
 	}

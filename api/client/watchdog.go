@@ -30,8 +30,8 @@ func (k kind) checkInterval() time.Duration {
 
 // watchdog returns a context for a request to e. While the request is pending, watchdog probes e at the given
 // interval. If e is unhealthy and another node is healthy, it cancels the context with errNodeFailed. For a
-// local read, any node that responds is better than a silent one. The caller must call stop when the request has
-// ended.
+// local read, any node that responds is better than a silent one. A transfer that makes progress is never canceled.
+// The caller must call stop when the request has ended.
 //
 // A fixed timeout would also interrupt requests that no other node could serve faster, such as a slow search on
 // a healthy node or a write during an election.
@@ -40,11 +40,12 @@ func (k *call) watchdog(ctx context.Context, interval time.Duration, e *endpoint
 		return ctx, func() {} // There is no node to fail over to.
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	done, local := make(chan struct{}), k.readsLocally()
+	done, local, transfer := make(chan struct{}), k.readsLocally(), k.request.transfer
 	timer := time.AfterFunc(interval, func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			if k.core.shouldFailOver(ctx, e) || local && k.core.nodes.silentAmongOthers(e) {
+			failed := !transfer.moving() && (k.core.shouldFailOver(ctx, e) || local && k.core.nodes.silentAmongOthers(e))
+			if failed && !transfer.moving() { // The transfer may have begun during the probes.
 				cancel(errNodeFailed)
 				return
 			}
