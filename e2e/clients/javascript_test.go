@@ -27,9 +27,9 @@ func TestConsoleScript(t *testing.T) {
 func TestJavaScriptAlone(t *testing.T) {
 	t.Parallel()
 	needNode(t)
-	for _, name := range []string{"latency", "overload", "page", "patience", "sse", "stale", "tokens"} {
+	for _, name := range []string{"file", "latency", "overload", "page", "patience", "sse", "stale", "tokens"} {
 		t.Run(name, func(t *testing.T) {
-			if name == "overload" || name == "stale" {
+			if name == "file" || name == "overload" || name == "stale" {
 				testenv.Long(t)
 			}
 			t.Parallel()

@@ -1,4 +1,5 @@
 // Runs the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -183,6 +184,14 @@ const calls = {
   exec: ({ sql, params }) => db.exec(sql, params),
   exec_all: ({ statements }) => db.execAll(statements),
   script: ({ sql }) => db.script(sql),
+
+  upload: ({ name, hex = '', repeat = 1, type, params, idempotency_key }) =>
+    db.with({ idempotency_key }).upload(name, new Blob([Buffer.from(hex.repeat(repeat), 'hex')]), params, { type }),
+  async download({ name, params }) {
+    const blob = await found(db.download(name, params));
+    const sha256 = createHash('sha256').update(new Uint8Array(await blob.arrayBuffer())).digest('hex');
+    return { size: blob.size, sha256, type: blob.type, name: blob.name ?? '' };
+  },
 
   stream: ({ after, ...selection }) => follow(db.stream({ since: after, ...selection })),
   view: selection => follow(db.view(selection)),

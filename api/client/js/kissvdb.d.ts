@@ -570,6 +570,26 @@ export class KissVDB {
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
     }>;
+    /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
+     *  The time in which bytes are being transferred does not count toward `retry_ms`.
+     *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
+     *    name: string, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
+    upload<T_9 extends Record<string, any> = Record<string, any>, R_2 extends Typed<Result<Record<string, any>>> = Typed<Result<T_9>>>(name: string, blob: Blob, params?: FileParams | undefined, options?: {
+        type?: string | undefined;
+    } | undefined): Promise<R_2["type"]>;
+    /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
+     *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
+     *  page's origin. Set `keep_type` only for files that you trust.
+     *  @type {(name: string, params?: FileParams, options?: {keep_type?: boolean})
+     *    => Promise<(Blob & {name?: string}) | undefined>} */
+    download(name: string, params?: FileParams | undefined, options?: {
+        keep_type?: boolean | undefined;
+    } | undefined): Promise<(Blob & {
+        name?: string | undefined;
+    }) | undefined>;
+    /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
+     *  @type {(name: string, params?: FileParams) => string} */
+    fileURL(name: string, params?: FileParams | undefined): string;
     /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
      *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could
      *  abort the next statement.
@@ -585,7 +605,7 @@ export class KissVDB {
      *     });
      * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
      */
-    transaction<T_9>(work: (tx: Transaction) => T_9 | Promise<T_9>, options?: TransactionOptions | undefined): Promise<T_9>;
+    transaction<T_10>(work: (tx: Transaction) => T_10 | Promise<T_10>, options?: TransactionOptions | undefined): Promise<T_10>;
     /** Begins an SQL transaction. The caller must commit it or roll it back.
      *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
     begin(options?: TransactionOptions | undefined): Promise<Transaction>;
@@ -661,11 +681,15 @@ export type Wait = {
      */
     signal?: AbortSignal | undefined;
 };
+/**
+ * Only node:http calls `onSent`, each time that the socket has taken a part of the body.
+ */
 export type Init = {
     method: string;
     headers: Headers;
-    body?: string;
+    body?: string | Uint8Array;
     signal: AbortSignal;
+    onSent?: () => void;
 };
 export type Answer = Pick<Response, 'status' | 'ok' | 'text'> & {
     headers: Pick<Headers, 'get'>;
@@ -926,7 +950,7 @@ export type Attempt = {
     request?: {
         target: string;
         init: {
-            body?: string;
+            body?: string | Uint8Array;
         };
     } | undefined;
     writes?: boolean | undefined;
@@ -1060,6 +1084,17 @@ export type Options = {
 export type Call = {
     query?: Record<string, any> | undefined;
     body?: any;
+    /**
+     * a body that is sent as it is
+     */
+    file?: {
+        bytes: Uint8Array;
+        type: string;
+    } | undefined;
+    /**
+     * the progress of an upload or a download
+     */
+    transfer?: Transfer | undefined;
     /**
      * the request is read-only although its method is not GET
      */
@@ -1347,6 +1382,10 @@ export type SearchResult<T = any> = {
     }[]>;
 };
 /**
+ * are bound as text
+ */
+export type FileParams = Record<string, string | number | bigint | Date>;
+/**
  * the state with which a subscription takes over live queries that have begun elsewhere
  */
 export type Handover = {
@@ -1567,6 +1606,25 @@ declare class Offer {
     settle(): void;
     #private;
 }
+/**
+ * Records the progress of the attempts of one call. A file can fill a slow link, so that the probes of its node time
+ * out, and can take longer than the retry period.
+ */
+declare class Transfer {
+    /** @param {boolean} uploads */
+    constructor(uploads: boolean);
+    noteProgress(): void;
+    /** Whether the current attempt has recently sent or received bytes. */
+    get moving(): boolean;
+    /** Returns whether the current attempt may be making progress. fetch does not report the progress of an upload, so
+     *  such an upload goes on for as long as its node passes a probe, even a slow one.
+     *  @type {(nodes: Nodes, node: Node) => Promise<boolean>} */
+    mayBeMoving(nodes: Nodes, node: Node): Promise<boolean>;
+    /** Returns for how long the attempt that has failed with `error` has made progress, in ms.
+     *  @type {(sent: number, error: unknown) => number} */
+    endAttempt(sent: number, error: unknown): number;
+    #private;
+}
 /** The API key or token of one request. Every attempt sends the same token, until a node refuses that token. */
 declare class Credential {
     /**
@@ -1632,6 +1690,110 @@ declare class Standing {
     noteSilence(): void;
     /** Stops expecting that a proxy leads to a node that is not stale. */
     forgetFresh(): void;
+    #private;
+}
+/**
+ * @typedef {object} Node
+ * @property {string} url
+ * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
+ * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {number} [readyAt] when a readiness probe has last succeeded
+ * @property {Promise<boolean>} [pinged] the shared ping in progress
+ * @property {string} [member] the cluster and member id that it has last presented
+ * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
+ * @property {Distance} distance
+ * @property {Standing} standing
+ */
+/**
+ * @typedef {object} Roster the members according to one node
+ * @property {string} cluster
+ * @property {{id: string, url?: string, urls?: string[]}[]} members
+ * @property {boolean} [stale] the node was stale, and so may not know all members
+ */
+/**
+ * The known nodes of the cluster. Reads rotate among the usable nodes with the lowest latency. All other requests go to
+ * the node `current`, until it fails or turns out to be stale or distant.
+ *
+ * A client with a single endpoint sends all requests there while that node is usable and near. Clients with the same
+ * endpoint then see each other's writes.
+ */
+declare class Nodes {
+    /**
+     * @param {string[]} endpoints
+     * @param {(connected: boolean) => unknown} [onConnection] is called when the cluster is lost or regained
+     */
+    constructor(endpoints: string[], onConnection?: ((connected: boolean) => unknown) | undefined);
+    /** How far the nodes' clock is ahead of the local one, in ms. */
+    skew: number;
+    /** Whether any endpoint has ever responded. */
+    reached: boolean;
+    /** Whether a node has refused to report the membership without a credential. */
+    hidesMembers: boolean;
+    budget: RetryBudget;
+    current: Node;
+    /** The URLs of all known nodes. */
+    get urls(): string[];
+    /** The number of nodes that are ready, respond and are not stale, as far as is known. */
+    get usable(): number;
+    /** Returns the node for the next attempt of a read, given its number of failures so far. If there is a choice, it
+     *  passes over the nodes that were overloaded for this read.
+     *  @type {(failures: number, overloaded: Node[]) => Node} */
+    forRead(failures: number, overloaded: Node[]): Node;
+    /** Returns the node to ask about its own status. A single endpoint is still asked while it is stale, because whoever
+     *  has named that node wants to see what is wrong with it. */
+    forStatus(): Node;
+    /** Returns the healthy nodes, apart from the current one and those in `failed`. It waits for the first discovery.
+     *  @type {(failed: Node[]) => Promise<Node[]>} */
+    healthyOthers(failed: Node[]): Promise<Node[]>;
+    /** Returns whether a node apart from the given ones is configured or has ever responded.
+     *  @param {Set<Node>} nodes */
+    hasOtherThan(nodes: Set<Node>): boolean;
+    /** Records that a node has responded to any request.
+     *  @type {(node: Node, headers: Pick<Headers, 'get'>) => void} */
+    noteResponse({ standing }: Node, headers: Pick<Headers, "get">): void;
+    /** Starts the rounds of pings that are due, in the background. If there is only one node, it is not measured. */
+    measure(): void;
+    /** Returns whether there may be a node that is not stale, apart from those in `failed`.
+     *  @param {Node[]} failed */
+    mayHaveFresh(failed: Node[]): boolean;
+    /** Looks for a node to use in place of one that has turned out to be stale. It returns as soon as one responds. If
+     *  none does, `mayHaveFresh` is false afterwards, and requests go to the stale node.
+     *  @type {(stale: Node, failed: Node[]) => Promise<void>} */
+    leaveStale(stale: Node, failed: Node[]): Promise<void>;
+    /** Returns whether all endpoints have failed and none has ever responded. In that case they are more likely
+     *  misconfigured than down.
+     *  @type {(failed: Set<Node>) => boolean} */
+    unreachable(failed: Set<Node>): boolean;
+    /** Avoids a node after a failure, and returns whether another one is healthy.
+     *  @type {(failed: Node) => Promise<boolean>} */
+    failOver(failed: Node): Promise<boolean>;
+    /** Returns whether a node does not respond although the current node does.
+     *  @type {(node: Node) => Promise<boolean>} */
+    silentUnlikeCurrent(node: Node): Promise<boolean>;
+    /** Returns whether a node is ready and not stale.
+     *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+    healthy(node: Node, timeout?: number | undefined): Promise<boolean>;
+    /** Like `healthy`, but shares no probe, because another probe may have a shorter timeout.
+     *  @type {(node: Node, timeout: number) => Promise<boolean>} */
+    healthyWithin(node: Node, timeout: number): Promise<boolean>;
+    /** Returns whether a node responds. Concurrent callers share one ping.
+     *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+    ping(node: Node, timeout?: number | undefined): Promise<boolean>;
+    /** Returns whether a node is ready. Concurrent callers share one probe, and a recent success is reused.
+     *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
+    ready(node: Node, timeout?: number | undefined): Promise<boolean>;
+    /** Refreshes the membership in the background, if that is due.
+     *  @param {() => Promise<Roster>} fetchRoster */
+    refresh(fetchRoster: () => Promise<Roster>): void;
+    #private;
+}
+/** A retry after an overload takes one unit, and earns more if it is served, so retries are free while they help. */
+declare class RetryBudget {
+    /** Takes one retry from the budget, and returns whether there was one. */
+    take(): boolean;
+    /** Records a served request.
+     *  @param {boolean} borrowed whether the request was a retry that was taken from the budget */
+    reward(borrowed: boolean): void;
     #private;
 }
 export {};

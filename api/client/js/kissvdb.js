@@ -199,6 +199,15 @@ function explainMissingRoute(result, action) {
   });
 }
 
+/** Changes the `not_found` of an older node that lacks the routes for files, because callers would mistake it for a
+ *  missing file.
+ *  @type {(error: KissVDBError, headers: Pick<Headers, 'get'>) => void} */
+function explainMissingFileRoute(error, headers) {
+  if (error.code !== 'not_found' || headers.get('Kiss-File') === 'missing') return;
+  error.code = 'method_not_allowed';
+  error.message = 'no reachable node can transfer files: upgrade the nodes to version 0.10 or later';
+}
+
 // Ids that are ordered by time.
 
 /**
@@ -892,7 +901,7 @@ function isObject(value) { return typeof value === 'object' && value !== null &&
 
 /**
  * @typedef {object} Attempt what decides whether a request may be repeated with another token
- * @property {{target: string, init: {body?: string}}} [request] may be omitted if it contains no SQL
+ * @property {{target: string, init: {body?: string | Uint8Array}}} [request] may be omitted if it contains no SQL
  * @property {boolean} [writes]
  * @property {boolean} [unknown] whether an earlier attempt may have taken effect
  * @property {boolean} [anyUser] whether the token of another user is acceptable
@@ -1015,12 +1024,13 @@ function refusesToken({ status, code }, request) {
   return status === 403 && code === 'forbidden' && hasSQLCall(request);
 }
 
-/** Returns whether a request contains the SQL statement CALL. It parses the HTTP request, so that it works for
- *  `KissVDB.call` too.
+/** Returns whether a request contains the SQL statement CALL, or stands for it as a file's request does. It parses
+ *  the HTTP request, so that it works for `KissVDB.call` too.
  *  @type {(request: Attempt['request']) => boolean} */
 function hasSQLCall(request) {
+  if (request?.target.startsWith('/v1/file/')) return true;
   if (!request?.target.startsWith('/v1/sql/')) return false;
-  const body = JSON.parse(request.init.body ?? 'null');
+  const body = JSON.parse(`${request.init.body ?? null}`);
   return [body, body?.statements].flat().some(statement => `${statement?.sql}`.startsWith('CALL '));
 }
 
@@ -1031,6 +1041,8 @@ const SOCKET_TIMEOUT = 10_000;
 
 /** The size of the largest response that node:http reads, in bytes. */
 const MAX_RESPONSE = 2 ** 30;
+/** The size of the parts in which node:http sends a file, in bytes. */
+const SEND_SIZE = 2 ** 16;
 /** The headers that Node's fetch adds to a request for an `http:` URL. */
 const FETCH_HEADERS = {
   accept: '*/*',
@@ -1046,14 +1058,21 @@ const http = host.process?.getBuiltinModule?.('node:http');
 const zlib = host.process?.getBuiltinModule?.('node:zlib');
 const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
 
-/** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
+/**
+ * @typedef {{method: string, headers: Headers, body?: string | Uint8Array, signal: AbortSignal, onSent?: () => void}} Init
+ *   Only node:http calls `onSent`, each time that the socket has taken a part of the body.
+ */
 /**
  * @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>, body?: Response['body']}} Answer
  */
 
 /** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
  *  @type {(url: string, init: Init) => Promise<Response>} */
-function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
+function fetchStream(url, { onSent, ...init }) { return fetch(url, { ...init, redirect: 'manual' }); }
+
+/** Like `fetchStream`, but bypasses a browser's cache, whose responses have old data and old news of their node.
+ *  @type {(url: string, init: Init) => Promise<Response>} */
+function fetchUncached(url, init) { return fetchStream(url, Object.assign({ cache: 'no-store' }, init)); }
 
 /** Sends a request and reads the whole response. Where possible it uses node:http, which is several times as fast as
  *  Node's fetch. With node:http, `text()` rejects if the body exceeds `limit` bytes or is too long for a string.
@@ -1096,7 +1115,22 @@ function fetchWhole(url, init, limit = MAX_RESPONSE) {
         response.destroy();
       });
     });
-    request.end(body);
+    if (body && init.onSent) sendInParts(request, body, init.onSent);
+    else request.end(body);
+  });
+}
+
+/** Writes the body of a node:http request, and ends the request.
+ *  @type {(request: any, body: Uint8Array, onSent: () => void) => void} */
+function sendInParts(request, body, onSent) {
+  if (body.length === 0) {
+    request.end();
+    return;
+  }
+  request.write(body.subarray(0, SEND_SIZE), (/** @type {unknown} */ error) => {
+    if (error) return; // The request reports the error too.
+    onSent();
+    sendInParts(request, body.subarray(SEND_SIZE), onSent);
   });
 }
 
@@ -1439,6 +1473,7 @@ const STALE = new Error('the node is stale');
 class Route {
   #caller;
   #purpose;
+  #transfer;
   /** @type {Node[]} The nodes that could not serve this call, and so cannot replace a stale node. */
   #failed = [];
   /** The number of attempts that have ended with STALE. */
@@ -1447,14 +1482,20 @@ class Route {
   #overloaded = [];
   /** @type {{node: Node, error: KissVDBError} | undefined} */
   #excuse;
+  /** @type {Node[] | undefined} The nodes that are left to try, during a search for the routes for files. */
+  #pending;
+  /** @type {Set<Node>} The nodes that have lacked these routes. */
+  #lacking = new Set();
 
   /**
    * @param {Caller} caller
    * @param {Purpose} purpose
+   * @param {Transfer} [transfer] keeps an attempt that makes progress from being abandoned
    */
-  constructor(caller, purpose) {
+  constructor(caller, purpose, transfer) {
     this.#caller = caller;
     this.#purpose = purpose;
+    this.#transfer = transfer;
   }
 
   /** The latest error in NOT_SERVING, unless the connection to its node has failed since. */
@@ -1469,7 +1510,8 @@ class Route {
    */
   connect(interval, deadline, failures = 0) {
     const readsLocally = this.#purpose === 'read' && this.#caller.options.consistency !== 'linearizable';
-    return this.#watch(this.#choose(failures), interval, deadline, readsLocally || this.#asksAboutNode);
+    const node = this.#pending?.shift() ?? this.#choose(failures);
+    return this.#watch(node, interval, deadline, readsLocally || this.#asksAboutNode);
   }
 
   /** Does what `connect` does, for a stream. If a browser limits the connections, it chooses the healthy node with the
@@ -1497,6 +1539,18 @@ class Route {
     return [...others, nodes.current, ...Array(node.standing.isProxy ? MAX_DETOURS : 1).fill(node)];
   }
 
+  /** Prepares the next attempt after a node has lacked the routes for files. It returns false once all ready nodes have.
+   *  @type {(node: Node) => Promise<boolean>} */
+  async seekFileRoute(node) {
+    this.#lacking.add(node);
+    this.#pending ??= await abortable(this.alternativesTo(node), this.#caller.options.signal);
+    if (!this.#pending.length) this.#pending = undefined;
+    return this.#pending !== undefined;
+  }
+
+  /** Whether the search for the routes for files has missed a node. That node may be restarting with these routes. */
+  get awaitsFileRoute() { return this.#lacking.size > 0 && this.#caller.nodes.hasOtherThan(this.#lacking); }
+
   /** Watches a request. It is `local` if a node can answer it without a majority.
    *  @type {(node: Node, interval: number, deadline: number, local: boolean) => Connection} */
   #watch(node, interval, deadline, local) {
@@ -1505,7 +1559,9 @@ class Route {
     const controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
-      if (await this.#shouldAbandon(node, deadline, local)) controller.abort(abandonment(node));
+      if (this.#transfer && await this.#transfer.mayBeMoving(nodes, node)) return;
+      // A transfer may begin during the probes.
+      if (await this.#shouldAbandon(node, deadline, local) && !this.#transfer?.moving) controller.abort(abandonment(node));
     }, interval);
     signal?.addEventListener('abort', stop);
     if (signal?.aborted) stop();
@@ -1735,8 +1791,8 @@ const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNEC
 /** Error codes that leave open whether an earlier attempt took effect. */
 const INCONCLUSIVE = [
   'unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing',
-  // These errors depend on a node's settings, so another node may have accepted the write.
-  'payload_too_large', 'not_enabled', 'unavailable', 'idempotency_mismatch',
+  // These errors depend on a node's settings or version, so another node may have accepted the write.
+  'payload_too_large', 'not_enabled', 'unavailable', 'idempotency_mismatch', 'method_not_allowed',
 ];
 
 /** @type {WeakSet<KissVDBError>} The errors that are the stored result of an earlier attempt. */
@@ -1780,6 +1836,8 @@ const REPLAYED = new WeakSet();
  * @typedef {object} Call
  * @property {Record<string, any>} [query]
  * @property {any} [body]
+ * @property {{bytes: Uint8Array, type: string}} [file] a body that is sent as it is
+ * @property {Transfer} [transfer] the progress of an upload or a download
  * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
  * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
@@ -1885,16 +1943,16 @@ class Caller {
    *    => Promise<T>} */
   async send(method, path, call, fetcher, read, purpose = purposeOf(method, path, call)) {
     const reads = purpose !== 'write', { idempotency_key, retry_ms = 0 } = this.options;
-    const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose);
+    const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose, call.transfer);
     const patience = new Patience(retry_ms, timeout);
     const allowance = new Allowance(this.nodes.budget, holdsLock(path, call));
     const retry = this.retryPolicy(route, !reads, patience, call, allowance);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     const credential = this.credentialOf(call);
-    let unknown = false, replacements = 0;
+    let unknown = false, repetitions = 0; // An attempt that is repeated with another token or node is no failure.
     for (let idempotencyKey = newKey(), attempts = 0; ; attempts++) {
-      const failures = attempts - route.detours - replacements, body = call.group?.body();
+      const failures = attempts - route.detours - repetitions, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
@@ -1909,16 +1967,19 @@ class Caller {
       const connection = route.connect(CHECK_INTERVAL, patience.deadline, failures);
       boundStaleness(connection, headers);
       try {
-        const result = await read(await this.attempt(connection, request, fetcher, call.step));
+        const result = await read(await this.attempt(connection, request, fetcher, call.step, call.transfer));
         allowance.note();
         return result;
       } catch (error) {
         connection.close(); // The node needs no probes while the call waits for its next attempt.
         allowance.note(error);
+        patience.deadline += call.transfer?.endAttempt(patience.sent, error) ?? 0;
         const code = error instanceof KissVDBError ? error.code : undefined;
         // The calls of a group replace their tokens separately, unless the shared request may have taken effect.
         if ((unknown || !call.group) && await credential.replace(error, { request, writes: !reads, unknown })) {
-          replacements++;
+          repetitions++;
+        } else if (call.transfer && mayLackFileRoute(code, request.init) && await route.seekFileRoute(connection.node)) {
+          repetitions++;
         } else if (error === STALE) {
           await route.detour(connection.node);
         } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
@@ -1944,7 +2005,7 @@ class Caller {
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
   request(method, path, call, idempotencyKey) {
-    const { query, body, reads = method === 'GET', accept, uncompressed, step } = call;
+    const { query, body, file, reads = method === 'GET', accept, uncompressed, step } = call;
     const { consistency } = this.options;
     const freshness = { consistency, min_offset: this.requiredOffset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
@@ -1954,13 +2015,14 @@ class Caller {
     }
     const headers = new Headers();
     if (body !== undefined) headers.set('Content-Type', 'application/json');
+    if (file) headers.set('Content-Type', file.type);
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
     if (uncompressed) headers.set('Accept-Encoding', 'identity');
     if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
-    return { target: `${path}?${search}`, init: { method, headers, body: json } };
+    return { target: `${path}?${search}`, init: { method, headers, body: file?.bytes ?? json } };
   }
 
   /**
@@ -1971,9 +2033,11 @@ class Caller {
    * @param {{target: string, init: Omit<Init, 'signal'>}} request
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
+   * @param {Transfer} [transfer]
    */
-  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step) {
-    const response = await fetcher(node.url + target, { ...init, signal });
+  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step, transfer) {
+    const onSent = transfer && (() => transfer.noteProgress());
+    const response = await fetcher(node.url + target, { ...init, signal, onSent });
     const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
     if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status, headers.get('Content-Type'));
@@ -1990,6 +2054,7 @@ class Caller {
       throw STALE;
     }
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
+    if (transfer) explainMissingFileRoute(error, headers);
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
@@ -2063,7 +2128,8 @@ class Caller {
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
-      if ((error.retryable || failedOver) && !final && Date.now() + backoff < patience.deadline) {
+      const mayPass = error.retryable || failedOver || (error.code === 'method_not_allowed' && route.awaitsFileRoute);
+      if (mayPass && !final && Date.now() + backoff < patience.deadline) {
         const waiting = (!unknown && call.step?.caller) || signal;
         await sleep(backoff, waiting);
         if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
@@ -2072,6 +2138,13 @@ class Caller {
       throw finalError(error.code === 'unreachable' ? route.excuse ?? error : error, unknown, callsSet);
     };
   }
+}
+
+/** Returns whether the error of a transfer may come from a node without the routes for files. Such a node asks a visitor
+ *  for a credential.
+ *  @type {(code: string | undefined, init: Omit<Init, 'signal'>) => boolean} */
+function mayLackFileRoute(code, { method, headers }) {
+  return code === 'method_not_allowed' || (code === 'unauthorized' && method === 'GET' && !headers.has('Authorization'));
 }
 
 /** Returns the error of a call that ends with `error`, given whether an attempt may have taken effect.
@@ -2528,6 +2601,184 @@ function stringAt(value, path) {
     text = stringAt(value[path.slice(1, end)], path.slice(end));
   }
   return text;
+}
+
+// The progress of an upload or a download.
+
+/** How long a transfer counts as moving after its last bytes, in ms. It allows for the buffers of a socket, which take
+ *  the bytes of an upload in bursts. */
+const TRANSFER_GRACE = 5_000;
+/** How often the time for a probe beside an upload may double. */
+const MAX_PROBE_DOUBLINGS = 4;
+
+/**
+ * Records the progress of the attempts of one call. A file can fill a slow link, so that the probes of its node time
+ * out, and can take longer than the retry period.
+ */
+class Transfer {
+  #uploads;
+  #failures = 0;
+  /** When the current attempt has last sent or received a part of a body, or 0. */
+  #movedAt = 0;
+  /** When the node of the current attempt has last passed the probe of `#isReady`, or 0. */
+  #readyAt = 0;
+  /** @type {Promise<boolean> | undefined} */ #probe;
+
+  /** @param {boolean} uploads */
+  constructor(uploads) { this.#uploads = uploads; }
+
+  noteProgress() { this.#movedAt = Date.now(); }
+
+  /** Whether the current attempt has recently sent or received bytes. */
+  get moving() { return Date.now() - this.#movedAt < TRANSFER_GRACE; }
+
+  /** Returns whether the current attempt may be making progress. fetch does not report the progress of an upload, so
+   *  such an upload goes on for as long as its node passes a probe, even a slow one.
+   *  @type {(nodes: Nodes, node: Node) => Promise<boolean>} */
+  async mayBeMoving(nodes, node) {
+    if (this.#movedAt || !this.#uploads) return this.moving;
+    this.#probe ??= this.#isReady(nodes, node).finally(() => { this.#probe = undefined; });
+    return this.#probe;
+  }
+
+  /** Probes a node. The timeout grows with the failures, in case the link has delayed the earlier probes.
+   *  @type {(nodes: Nodes, node: Node) => Promise<boolean>} */
+  async #isReady(nodes, node) {
+    const timeout = TRANSFER_GRACE * 2 ** Math.min(this.#failures, MAX_PROBE_DOUBLINGS);
+    const ready = await nodes.healthyWithin(node, timeout);
+    if (ready) this.#readyAt = Date.now();
+    return ready;
+  }
+
+  /** Returns for how long the attempt that has failed with `error` has made progress, in ms.
+   *  @type {(sent: number, error: unknown) => number} */
+  endAttempt(sent, error) {
+    const responded = error instanceof KissVDBError;
+    const until = responded ? this.#movedAt : Math.max(this.#movedAt, this.#readyAt);
+    if (!responded) this.#failures++;
+    this.#movedAt = 0;
+    this.#readyAt = 0;
+    this.#probe = undefined;
+    return Math.max(until - sent, 0);
+  }
+}
+
+// Uploads and downloads.
+
+/** @typedef {Record<string, string | number | bigint | Date>} FileParams are bound as text */
+
+const OCTET_STREAM = 'application/octet-stream';
+
+/** The parameters that have a meaning on all routes. */
+const COMMON_PARAMS = ['consistency', 'min_offset', 'wait_ms', 'strict', 'access_token'];
+
+/** Matches a media type in lower case, and captures it without its parameters. */
+const MEDIA_TYPE = /^([\w.+-]+\/[\w.+-]+)[ \t]*(?:;[ -~]*)?$/;
+/** Matches the media types that a browser renders as a document with scripts, or replaces by a guess. */
+const ACTIVE_TYPE = /html|svg|xsl|\bxml\b|unknown|^multipart\/|^message\//;
+
+/** Matches a parameter of Content-Disposition, and captures its name and its quoted or plain value. */
+const DISPOSITION_PARAM = /;\s*([^\s=;]+)=(?:"((?:[^"\\]|\\.)*)"|([^\s;]*))/g;
+
+/** Implements `KissVDB.upload`.
+ *  @type {(caller: Caller, name: string, blob: Blob, params: FileParams, options: {type?: string}) => Promise<any>} */
+async function uploadFile(caller, name, blob, params, options) {
+  if (typeof blob?.arrayBuffer !== 'function') throw invalid('upload takes a Blob or a File, such as new Blob([bytes])');
+  const type = checkOptions(options, ['type'])?.type ?? blob.type ?? '';
+  if (typeof type !== 'string' || /[^ -~]/.test(type)) throw invalid(`the type ${JSON.stringify(type)} is not printable ASCII`);
+  const target = path`/v1/file/${name}`, query = fileQuery(params), credential = caller.credentialOf({});
+  // The file is read once, so that all attempts send the same bytes. The user is chosen before that wait.
+  const [buffer] = await Promise.all([blob.arrayBuffer(), credential.token()]);
+  const file = { bytes: new Uint8Array(buffer), type: type.trim() || OCTET_STREAM };
+  const call = { query, file, credential, transfer: new Transfer(true) };
+  return caller.send('POST', target, call, fetchWhole, async response => parseUploadResult(await response.text()));
+}
+
+/** Parses the result of an upload. As in the result of `exec`, integers beyond 2^53 are strings.
+ *  @type {(text: string) => any} */
+function parseUploadResult(text) {
+  const withStrings = (/** @type {object} */ members) => Object.fromEntries(
+    Object.entries(members).map(([name, value]) => [name, typeof value === 'bigint' ? `${value}` : value]),
+  );
+  const { columns, rows, ...result } = parseIntegers(text);
+  return { ...withStrings(result), ...(rows && { rows: rows.map(withStrings) }) };
+}
+
+/** Implements `KissVDB.download`.
+ *  @type {(caller: Caller, name: string, params: FileParams, options: {keep_type?: boolean}) => Promise<any>} */
+async function downloadFile(caller, name, params, options) {
+  const keepsType = checkOptions(options, ['keep_type'])?.keep_type === true;
+  const transfer = new Transfer(false), call = { query: fileQuery(params), transfer };
+  return orUndefined(caller.send('GET', path`/v1/file/${name}`, call, fetchUncached, async response => {
+    const parts = await partsOf(response, transfer), stored = response.headers.get('Content-Type') ?? '';
+    const type = keepsType ? stored : inertType(stored);
+    const fileName = fileNameIn(response.headers.get('Content-Disposition') ?? '');
+    if (!fileName) return new Blob(parts, { type });
+    if (globalThis.File) return new File(parts, fileName, { type });
+    return Object.assign(new Blob(parts, { type }), { name: fileName }); // Node 18 has no File.
+  }));
+}
+
+/** Implements `KissVDB.fileURL`.
+ *  @type {(caller: Caller, name: string, params: FileParams) => string} */
+function urlOfFile(caller, name, params) {
+  const url = caller.nodes.current.url + path`/v1/file/${name}`, search = `${new URLSearchParams(fileQuery(params))}`;
+  return search ? `${url}?${search}` : url;
+}
+
+/** Returns parameters as the members of a query string. It throws if a node would not bind them as they are.
+ *  @type {(params: FileParams) => Record<string, string>} */
+function fileQuery(params) {
+  if (Object.prototype.toString.call(params ?? {}) !== '[object Object]') {
+    throw invalid('the parameters of a file must be an object, such as { id: 7 }');
+  }
+  return Object.fromEntries(Object.entries(params ?? {}).map(([name, value]) => {
+    if (COMMON_PARAMS.includes(name)) throw invalid(`the parameter ${name} has a meaning on all routes; rename it in the statement`);
+    const text = paramText(value);
+    if (text === undefined || /\p{Surrogate}/u.test(`${name}=${text}`)) {
+      throw invalid(`a URL cannot carry the parameter ${name}: pass Unicode text or a finite number, and a BigInt beyond 2^53`);
+    }
+    return [name, text];
+  }));
+}
+
+/** Returns the text of an SQL parameter, or undefined if no text represents the value.
+ *  @type {(value: unknown) => string | undefined} */
+function paramText(value) {
+  if (value instanceof Date) return value.toJSON() ?? undefined;
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? `${value}` : undefined;
+  return typeof value === 'string' || typeof value === 'bigint' ? `${value}` : undefined;
+}
+
+/** Reads a body to its end. It rejects if the body breaks off.
+ *  @type {(response: Response, transfer: Transfer) => Promise<Uint8Array[]>} */
+async function partsOf({ body }, transfer) {
+  const reader = body?.getReader(), parts = [];
+  for (let part = await reader?.read(); part && !part.done; part = await reader?.read()) {
+    parts.push(part.value);
+    transfer.noteProgress();
+  }
+  return parts;
+}
+
+/** Returns a type with which an object URL cannot run scripts: the given type if it is harmless, or else OCTET_STREAM.
+ *  @type {(type: string) => string} */
+function inertType(type) {
+  const [, essence] = MEDIA_TYPE.exec(type.toLowerCase()) ?? [];
+  if (!essence || ACTIVE_TYPE.test(essence)) return OCTET_STREAM;
+  return type.includes(',') ? essence : type; // A browser may take what follows a comma for a second type.
+}
+
+/** Returns the name in a Content-Disposition, or '' if there is none.
+ *  @type {(disposition: string) => string} */
+function fileNameIn(disposition) {
+  const values = new Map([...disposition.matchAll(DISPOSITION_PARAM)].map(
+    ([, name, quoted, plain]) => [name.toLowerCase(), plain ?? quoted.replace(/\\(.)/g, '$1')],
+  ));
+  const [, encoded] = /^utf-8'[^']*'(.*)/i.exec(values.get('filename*') ?? '') ?? [];
+  if (encoded === undefined) return values.get('filename') ?? '';
+  // Unlike decodeURIComponent, URLSearchParams accepts invalid UTF-8.
+  return new URLSearchParams(`name=${encoded.replace(/[+&]/g, encodeURIComponent)}`).get('name') ?? '';
 }
 
 // The jobs of a queue, and the claims on them. docs/RECIPES.md describes their layout.
@@ -4544,6 +4795,10 @@ class Nodes {
     return others.filter((_, i) => healthy[i]);
   }
 
+  /** Returns whether a node apart from the given ones is configured or has ever responded.
+   *  @param {Set<Node>} nodes */
+  hasOtherThan(nodes) { return this.#all.some(node => !nodes.has(node) && (node.member || this.#configured.includes(node))); }
+
   /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
     const near = nearest(this.#all.filter(isUsable)), { current } = this;
@@ -4677,6 +4932,10 @@ class Nodes {
   /** Returns whether a node is ready and not stale.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   async healthy(node, timeout = this.#probeTimeout(node)) { return await this.ready(node, timeout) && !node.standing.stale; }
+
+  /** Like `healthy`, but shares no probe, because another probe may have a shorter timeout.
+   *  @type {(node: Node, timeout: number) => Promise<boolean>} */
+  async healthyWithin(node, timeout) { return await this.#probe(node, '/readyz', timeout) && !node.standing.stale; }
 
   /** Returns whether a node responds. Concurrent callers share one ping.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
@@ -5685,6 +5944,23 @@ export class KissVDB {
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
+
+  /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
+   *  The time in which bytes are being transferred does not count toward `retry_ms`.
+   *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
+   *    name: string, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
+  upload(name, blob, params = {}, options = {}) { return uploadFile(this.#caller, name, blob, params, options); }
+
+  /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
+   *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
+   *  page's origin. Set `keep_type` only for files that you trust.
+   *  @type {(name: string, params?: FileParams, options?: {keep_type?: boolean})
+   *    => Promise<(Blob & {name?: string}) | undefined>} */
+  download(name, params = {}, options = {}) { return downloadFile(this.#caller, name, params, options); }
+
+  /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
+   *  @type {(name: string, params?: FileParams) => string} */
+  fileURL(name, params = {}) { return urlOfFile(this.#caller, name, params); }
 
   /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
    *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could

@@ -64,3 +64,11 @@ export async function constantArguments() {
   // @ts-expect-error A vector consists of numbers.
   await vectors.search({ vector: names, k: 1 });
 }
+
+export async function files(db: KissVDB, photo: File, image: HTMLImageElement) {
+  const { rows } = await db.upload<Gift>('add', photo, { name: photo.name });
+  const blob = await db.download('get', { id: rows?.[0].id ?? 0 }, { keep_type: true });
+  image.src = blob ? URL.createObjectURL(blob) : db.fileURL('placeholder');
+  // @ts-expect-error A URL cannot carry null.
+  await db.download('get', { id: null });
+}

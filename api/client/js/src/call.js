@@ -1,7 +1,7 @@
 // Requests and their retries.
 
 import { Allowance, isOverload } from './budget.js';
-import { KissVDBError, ProxyError, invalid } from './error.js';
+import { KissVDBError, ProxyError, explainMissingFileRoute, invalid } from './error.js';
 import { Combiners, combine } from './combine.js';
 import { Credential, userOfCall } from './credential.js';
 import { fetchWhole } from './http.js';
@@ -21,6 +21,7 @@ import { sleep } from './wait.js';
 /** @typedef {import('./nodes.js').Nodes} Nodes */
 /** @typedef {import('./route.js').Connection} Connection */
 /** @typedef {import('./route.js').Purpose} Purpose */
+/** @typedef {import('./transfer.js').Transfer} Transfer */
 
 /** How often the node of a pending request is probed. All times are in ms. */
 export const CHECK_INTERVAL = 500;
@@ -42,8 +43,8 @@ const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNEC
 /** Error codes that leave open whether an earlier attempt took effect. */
 const INCONCLUSIVE = [
   'unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing',
-  // These errors depend on a node's settings, so another node may have accepted the write.
-  'payload_too_large', 'not_enabled', 'unavailable', 'idempotency_mismatch',
+  // These errors depend on a node's settings or version, so another node may have accepted the write.
+  'payload_too_large', 'not_enabled', 'unavailable', 'idempotency_mismatch', 'method_not_allowed',
 ];
 
 /** @type {WeakSet<KissVDBError>} The errors that are the stored result of an earlier attempt. */
@@ -87,6 +88,8 @@ const REPLAYED = new WeakSet();
  * @typedef {object} Call
  * @property {Record<string, any>} [query]
  * @property {any} [body]
+ * @property {{bytes: Uint8Array, type: string}} [file] a body that is sent as it is
+ * @property {Transfer} [transfer] the progress of an upload or a download
  * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
  * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
@@ -192,16 +195,16 @@ export class Caller {
    *    => Promise<T>} */
   async send(method, path, call, fetcher, read, purpose = purposeOf(method, path, call)) {
     const reads = purpose !== 'write', { idempotency_key, retry_ms = 0 } = this.options;
-    const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose);
+    const timeout = statementTimeout(path, this.options.statement_timeout_ms), route = new Route(this, purpose, call.transfer);
     const patience = new Patience(retry_ms, timeout);
     const allowance = new Allowance(this.nodes.budget, holdsLock(path, call));
     const retry = this.retryPolicy(route, !reads, patience, call, allowance);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     const credential = this.credentialOf(call);
-    let unknown = false, replacements = 0;
+    let unknown = false, repetitions = 0; // An attempt that is repeated with another token or node is no failure.
     for (let idempotencyKey = newKey(), attempts = 0; ; attempts++) {
-      const failures = attempts - route.detours - replacements, body = call.group?.body();
+      const failures = attempts - route.detours - repetitions, body = call.group?.body();
       if (body) {
         call = { ...call, body };
         idempotencyKey = newKey();
@@ -216,16 +219,19 @@ export class Caller {
       const connection = route.connect(CHECK_INTERVAL, patience.deadline, failures);
       boundStaleness(connection, headers);
       try {
-        const result = await read(await this.attempt(connection, request, fetcher, call.step));
+        const result = await read(await this.attempt(connection, request, fetcher, call.step, call.transfer));
         allowance.note();
         return result;
       } catch (error) {
         connection.close(); // The node needs no probes while the call waits for its next attempt.
         allowance.note(error);
+        patience.deadline += call.transfer?.endAttempt(patience.sent, error) ?? 0;
         const code = error instanceof KissVDBError ? error.code : undefined;
         // The calls of a group replace their tokens separately, unless the shared request may have taken effect.
         if ((unknown || !call.group) && await credential.replace(error, { request, writes: !reads, unknown })) {
-          replacements++;
+          repetitions++;
+        } else if (call.transfer && mayLackFileRoute(code, request.init) && await route.seekFileRoute(connection.node)) {
+          repetitions++;
         } else if (error === STALE) {
           await route.detour(connection.node);
         } else if (failures === 0 && !idempotency_key && code === 'idempotency_expired') {
@@ -251,7 +257,7 @@ export class Caller {
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
   request(method, path, call, idempotencyKey) {
-    const { query, body, reads = method === 'GET', accept, uncompressed, step } = call;
+    const { query, body, file, reads = method === 'GET', accept, uncompressed, step } = call;
     const { consistency } = this.options;
     const freshness = { consistency, min_offset: this.requiredOffset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
@@ -261,13 +267,14 @@ export class Caller {
     }
     const headers = new Headers();
     if (body !== undefined) headers.set('Content-Type', 'application/json');
+    if (file) headers.set('Content-Type', file.type);
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
     if (uncompressed) headers.set('Accept-Encoding', 'identity');
     if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
-    return { target: `${path}?${search}`, init: { method, headers, body: json } };
+    return { target: `${path}?${search}`, init: { method, headers, body: file?.bytes ?? json } };
   }
 
   /**
@@ -278,9 +285,11 @@ export class Caller {
    * @param {{target: string, init: Omit<Init, 'signal'>}} request
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
+   * @param {Transfer} [transfer]
    */
-  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step) {
-    const response = await fetcher(node.url + target, { ...init, signal });
+  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step, transfer) {
+    const onSent = transfer && (() => transfer.noteProgress());
+    const response = await fetcher(node.url + target, { ...init, signal, onSent });
     const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
     if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status, headers.get('Content-Type'));
@@ -297,6 +306,7 @@ export class Caller {
       throw STALE;
     }
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
+    if (transfer) explainMissingFileRoute(error, headers);
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
@@ -370,7 +380,8 @@ export class Caller {
       const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
-      if ((error.retryable || failedOver) && !final && Date.now() + backoff < patience.deadline) {
+      const mayPass = error.retryable || failedOver || (error.code === 'method_not_allowed' && route.awaitsFileRoute);
+      if (mayPass && !final && Date.now() + backoff < patience.deadline) {
         const waiting = (!unknown && call.step?.caller) || signal;
         await sleep(backoff, waiting);
         if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
@@ -379,6 +390,13 @@ export class Caller {
       throw finalError(error.code === 'unreachable' ? route.excuse ?? error : error, unknown, callsSet);
     };
   }
+}
+
+/** Returns whether the error of a transfer may come from a node without the routes for files. Such a node asks a visitor
+ *  for a credential.
+ *  @type {(code: string | undefined, init: Omit<Init, 'signal'>) => boolean} */
+function mayLackFileRoute(code, { method, headers }) {
+  return code === 'method_not_allowed' || (code === 'unauthorized' && method === 'GET' && !headers.has('Authorization'));
 }
 
 /** Returns the error of a call that ends with `error`, given whether an attempt may have taken effect.

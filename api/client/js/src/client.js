@@ -7,6 +7,7 @@ import { mayShare } from './combine.js';
 import { CALLERS, keepUser } from './credential.js';
 import { Documents } from './documents.js';
 import { invalid, orUndefined } from './error.js';
+import { downloadFile, uploadFile, urlOfFile } from './file.js';
 import { fetchStream } from './http.js';
 import { CLAIMS } from './job.js';
 import { parseIntegers } from './json.js';
@@ -27,6 +28,7 @@ import { shielded, waitOptions } from './wait.js';
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Options} Options */
 /** @typedef {import('./error.js').Outcome} Outcome */
+/** @typedef {import('./file.js').FileParams} FileParams */
 /** @typedef {import('./json.js').Integer} Integer */
 /** @template [T={rows: Record<string, any>[]}] @typedef {import('./live.js').LiveResults<T>} LiveResults */
 /** @typedef {import('./sql.js').Expectation} Expectation */
@@ -250,6 +252,23 @@ export class KissVDB {
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) { return new SQL(this).script(sql, params); }
+
+  /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
+   *  The time in which bytes are being transferred does not count toward `retry_ms`.
+   *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
+   *    name: string, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
+  upload(name, blob, params = {}, options = {}) { return uploadFile(this.#caller, name, blob, params, options); }
+
+  /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
+   *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
+   *  page's origin. Set `keep_type` only for files that you trust.
+   *  @type {(name: string, params?: FileParams, options?: {keep_type?: boolean})
+   *    => Promise<(Blob & {name?: string}) | undefined>} */
+  download(name, params = {}, options = {}) { return downloadFile(this.#caller, name, params, options); }
+
+  /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
+   *  @type {(name: string, params?: FileParams) => string} */
+  fileURL(name, params = {}) { return urlOfFile(this.#caller, name, params); }
 
   /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
    *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could

@@ -12,7 +12,7 @@ import { abortable } from './wait.js';
 
 /**
  * @typedef {object} Attempt what decides whether a request may be repeated with another token
- * @property {{target: string, init: {body?: string}}} [request] may be omitted if it contains no SQL
+ * @property {{target: string, init: {body?: string | Uint8Array}}} [request] may be omitted if it contains no SQL
  * @property {boolean} [writes]
  * @property {boolean} [unknown] whether an earlier attempt may have taken effect
  * @property {boolean} [anyUser] whether the token of another user is acceptable
@@ -135,11 +135,12 @@ function refusesToken({ status, code }, request) {
   return status === 403 && code === 'forbidden' && hasSQLCall(request);
 }
 
-/** Returns whether a request contains the SQL statement CALL. It parses the HTTP request, so that it works for
- *  `KissVDB.call` too.
+/** Returns whether a request contains the SQL statement CALL, or stands for it as a file's request does. It parses
+ *  the HTTP request, so that it works for `KissVDB.call` too.
  *  @type {(request: Attempt['request']) => boolean} */
 function hasSQLCall(request) {
+  if (request?.target.startsWith('/v1/file/')) return true;
   if (!request?.target.startsWith('/v1/sql/')) return false;
-  const body = JSON.parse(request.init.body ?? 'null');
+  const body = JSON.parse(`${request.init.body ?? null}`);
   return [body, body?.statements].flat().some(statement => `${statement?.sql}`.startsWith('CALL '));
 }

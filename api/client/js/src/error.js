@@ -94,3 +94,12 @@ export function explainMissingRoute(result, action) {
     throw error;
   });
 }
+
+/** Changes the `not_found` of an older node that lacks the routes for files, because callers would mistake it for a
+ *  missing file.
+ *  @type {(error: KissVDBError, headers: Pick<Headers, 'get'>) => void} */
+export function explainMissingFileRoute(error, headers) {
+  if (error.code !== 'not_found' || headers.get('Kiss-File') === 'missing') return;
+  error.code = 'method_not_allowed';
+  error.message = 'no reachable node can transfer files: upgrade the nodes to version 0.10 or later';
+}

@@ -5,6 +5,8 @@ const SOCKET_TIMEOUT = 10_000;
 
 /** The size of the largest response that node:http reads, in bytes. */
 const MAX_RESPONSE = 2 ** 30;
+/** The size of the parts in which node:http sends a file, in bytes. */
+const SEND_SIZE = 2 ** 16;
 /** The headers that Node's fetch adds to a request for an `http:` URL. */
 const FETCH_HEADERS = {
   accept: '*/*',
@@ -20,14 +22,21 @@ const http = host.process?.getBuiltinModule?.('node:http');
 const zlib = host.process?.getBuiltinModule?.('node:zlib');
 const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
 
-/** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
+/**
+ * @typedef {{method: string, headers: Headers, body?: string | Uint8Array, signal: AbortSignal, onSent?: () => void}} Init
+ *   Only node:http calls `onSent`, each time that the socket has taken a part of the body.
+ */
 /**
  * @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>, body?: Response['body']}} Answer
  */
 
 /** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
  *  @type {(url: string, init: Init) => Promise<Response>} */
-export function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
+export function fetchStream(url, { onSent, ...init }) { return fetch(url, { ...init, redirect: 'manual' }); }
+
+/** Like `fetchStream`, but bypasses a browser's cache, whose responses have old data and old news of their node.
+ *  @type {(url: string, init: Init) => Promise<Response>} */
+export function fetchUncached(url, init) { return fetchStream(url, Object.assign({ cache: 'no-store' }, init)); }
 
 /** Sends a request and reads the whole response. Where possible it uses node:http, which is several times as fast as
  *  Node's fetch. With node:http, `text()` rejects if the body exceeds `limit` bytes or is too long for a string.
@@ -70,7 +79,22 @@ export function fetchWhole(url, init, limit = MAX_RESPONSE) {
         response.destroy();
       });
     });
-    request.end(body);
+    if (body && init.onSent) sendInParts(request, body, init.onSent);
+    else request.end(body);
+  });
+}
+
+/** Writes the body of a node:http request, and ends the request.
+ *  @type {(request: any, body: Uint8Array, onSent: () => void) => void} */
+function sendInParts(request, body, onSent) {
+  if (body.length === 0) {
+    request.end();
+    return;
+  }
+  request.write(body.subarray(0, SEND_SIZE), (/** @type {unknown} */ error) => {
+    if (error) return; // The request reports the error too.
+    onSent();
+    sendInParts(request, body.subarray(SEND_SIZE), onSent);
   });
 }
 

@@ -129,6 +129,10 @@ export class Nodes {
     return others.filter((_, i) => healthy[i]);
   }
 
+  /** Returns whether a node apart from the given ones is configured or has ever responded.
+   *  @param {Set<Node>} nodes */
+  hasOtherThan(nodes) { return this.#all.some(node => !nodes.has(node) && (node.member || this.#configured.includes(node))); }
+
   /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
     const near = nearest(this.#all.filter(isUsable)), { current } = this;
@@ -262,6 +266,10 @@ export class Nodes {
   /** Returns whether a node is ready and not stale.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   async healthy(node, timeout = this.#probeTimeout(node)) { return await this.ready(node, timeout) && !node.standing.stale; }
+
+  /** Like `healthy`, but shares no probe, because another probe may have a shorter timeout.
+   *  @type {(node: Node, timeout: number) => Promise<boolean>} */
+  async healthyWithin(node, timeout) { return await this.#probe(node, '/readyz', timeout) && !node.standing.stale; }
 
   /** Returns whether a node responds. Concurrent callers share one ping.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */

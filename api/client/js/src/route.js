@@ -6,6 +6,7 @@ import { abortable } from './wait.js';
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./error.js').KissVDBError} KissVDBError */
 /** @typedef {import('./nodes.js').Node} Node */
+/** @typedef {import('./transfer.js').Transfer} Transfer */
 
 /** The lowest bound on staleness that the nodes apply, in ms. Every stale node exceeds it. */
 const MAX_STALE = '10000';
@@ -41,6 +42,7 @@ export const STALE = new Error('the node is stale');
 export class Route {
   #caller;
   #purpose;
+  #transfer;
   /** @type {Node[]} The nodes that could not serve this call, and so cannot replace a stale node. */
   #failed = [];
   /** The number of attempts that have ended with STALE. */
@@ -49,14 +51,20 @@ export class Route {
   #overloaded = [];
   /** @type {{node: Node, error: KissVDBError} | undefined} */
   #excuse;
+  /** @type {Node[] | undefined} The nodes that are left to try, during a search for the routes for files. */
+  #pending;
+  /** @type {Set<Node>} The nodes that have lacked these routes. */
+  #lacking = new Set();
 
   /**
    * @param {Caller} caller
    * @param {Purpose} purpose
+   * @param {Transfer} [transfer] keeps an attempt that makes progress from being abandoned
    */
-  constructor(caller, purpose) {
+  constructor(caller, purpose, transfer) {
     this.#caller = caller;
     this.#purpose = purpose;
+    this.#transfer = transfer;
   }
 
   /** The latest error in NOT_SERVING, unless the connection to its node has failed since. */
@@ -71,7 +79,8 @@ export class Route {
    */
   connect(interval, deadline, failures = 0) {
     const readsLocally = this.#purpose === 'read' && this.#caller.options.consistency !== 'linearizable';
-    return this.#watch(this.#choose(failures), interval, deadline, readsLocally || this.#asksAboutNode);
+    const node = this.#pending?.shift() ?? this.#choose(failures);
+    return this.#watch(node, interval, deadline, readsLocally || this.#asksAboutNode);
   }
 
   /** Does what `connect` does, for a stream. If a browser limits the connections, it chooses the healthy node with the
@@ -99,6 +108,18 @@ export class Route {
     return [...others, nodes.current, ...Array(node.standing.isProxy ? MAX_DETOURS : 1).fill(node)];
   }
 
+  /** Prepares the next attempt after a node has lacked the routes for files. It returns false once all ready nodes have.
+   *  @type {(node: Node) => Promise<boolean>} */
+  async seekFileRoute(node) {
+    this.#lacking.add(node);
+    this.#pending ??= await abortable(this.alternativesTo(node), this.#caller.options.signal);
+    if (!this.#pending.length) this.#pending = undefined;
+    return this.#pending !== undefined;
+  }
+
+  /** Whether the search for the routes for files has missed a node. That node may be restarting with these routes. */
+  get awaitsFileRoute() { return this.#lacking.size > 0 && this.#caller.nodes.hasOtherThan(this.#lacking); }
+
   /** Watches a request. It is `local` if a node can answer it without a majority.
    *  @type {(node: Node, interval: number, deadline: number, local: boolean) => Connection} */
   #watch(node, interval, deadline, local) {
@@ -107,7 +128,9 @@ export class Route {
     const controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
-      if (await this.#shouldAbandon(node, deadline, local)) controller.abort(abandonment(node));
+      if (this.#transfer && await this.#transfer.mayBeMoving(nodes, node)) return;
+      // A transfer may begin during the probes.
+      if (await this.#shouldAbandon(node, deadline, local) && !this.#transfer?.moving) controller.abort(abandonment(node));
     }, interval);
     signal?.addEventListener('abort', stop);
     if (signal?.aborted) stop();
