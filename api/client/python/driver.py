@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from datetime import datetime, timezone
 from decimal import Decimal
+from hashlib import sha256
 from pathlib import Path
 from uuid import UUID
 
@@ -259,6 +260,15 @@ class Driver:
 
     def do_script(self, sql):
         return {"rows_affected": wait(self.db.execute_script(sql))}
+
+    def do_upload(self, name, hex="", repeat=1, idempotency_key=None, **a):
+        db = self.db.using(key=idempotency_key)
+        return asdict(wait(db.upload(name, bytes.fromhex(hex) * repeat, **a)))
+
+    def do_download(self, name, params=None):
+        file = wait(self.db.download(name, params))
+        content = {"size": len(file.data), "sha256": sha256(file.data).hexdigest()}
+        return {**content, "type": file.type, "name": file.name or ""}
 
     def acquire(self, name, ttl, timeout=None):
         lock = self.db.lock(name, ttl, timeout=timeout)

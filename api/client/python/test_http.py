@@ -33,6 +33,9 @@ class Patient:
     def timeout(self) -> float:
         return 60
 
+    def on_progress(self, sent: bool) -> None:
+        pass
+
     async def on_idle(self, seconds: float) -> None:
         raise TimeoutError
 

@@ -25,6 +25,7 @@ from .errors import (
     Unavailable,
     UnknownOutcome,
 )
+from .files import File
 from .models import (
     Cluster,
     Collection,
@@ -74,6 +75,7 @@ __all__ = [
     "Error",
     "Event",
     "FacetValue",
+    "File",
     "Fragment",
     "Hit",
     "InvalidRequest",

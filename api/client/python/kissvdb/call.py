@@ -37,6 +37,7 @@ from .core import (
 )
 from .credential import MAX_REPLACEMENTS, User
 from .errors import Error, UnknownOutcome, new_error
+from .fileroute import RouteSearch, explain_missing_file_route
 from .http import Response
 from .models import TTL, seconds
 from .nodes import Destination, Endpoint, is_stale
@@ -44,6 +45,7 @@ from .options import Options
 from .request import Kind, Request
 from .stale import Insistence, StaleNode
 from .tokens import lacks_statements, may_replace
+from .transfer import TransferWatchdog
 
 T = TypeVar("T")
 
@@ -92,11 +94,12 @@ INCONCLUSIVE = {
     "unauthorized",
     "forbidden",
     "drafts_missing",
-    # These errors depend on a node's settings, so another node may have accepted the write.
+    # These errors depend on a node's settings or version, so another may have accepted the write.
     "payload_too_large",
     "not_enabled",
     "unavailable",
     "idempotency_mismatch",
+    "method_not_allowed",
 }
 
 # Error codes with which a node that responds explains why it cannot serve a call at the moment.
@@ -122,6 +125,7 @@ class Call:
         #: Whether a node answers the call from its own data, however old that data is.
         self.local = request.kind is Kind.READ and options.consistency != "linearizable"
         self._allowance = Allowance(core.budget, exempt=_holds_lock(options, request))
+        self._search = RouteSearch(core)
         self._pausing = False  # whether the call is between two attempts
         self._statement_timeout = request.statement_timeout(options.statement_timeout)
         # `deadline` limits only the retries. An attempt in flight may run until `_last_deadline`.
@@ -161,6 +165,11 @@ class Call:
             raise new_error("unreachable", f"the answer was cut off: {error}") from error
         finally:
             self.core.release(response.connection)
+
+    @property
+    def headers(self) -> Mapping[str, str]:
+        """The headers of the successful response, with names in lower case."""
+        return self._headers
 
     def may_take_effect(self) -> bool:
         """Report whether an interrupted write may have taken effect, or may still do so."""
@@ -212,9 +221,23 @@ class Call:
                 self._renew_deadline(sent, error)
                 if self._note_refusal(error) and self._adopt(await self._after_refusal()):
                     continue
+                if await self._seek_file_route(e, error):
+                    continue
                 failure = await self._repair(error)
             if failure:
                 await self._await_retry(e, healthy, failure)
+
+    async def _seek_file_route(self, e: Endpoint, error: Union[Error, OSError]) -> bool:
+        """Report whether to try another node because `e` may lack the routes for files.
+
+        Such a node asks a visitor for a credential.
+        """
+        if self.options.only or not self.request.transfers_file() or not isinstance(error, Error):
+            return False
+        is_visitor = self.request.kind is Kind.READ and not self._credential
+        if error.code == "method_not_allowed" or is_visitor and error.code == "unauthorized":
+            return await self._search.go_on(e, self.options.api_key, self.insistence.attempts_at(e))
+        return False
 
     async def _await_retry(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> None:
         """Wait for the next attempt, or raise the final error."""
@@ -227,8 +250,11 @@ class Call:
     def _renew_deadline(self, sent: float, error: Union[Error, OSError]) -> None:
         """Restart the retry period if an attempt may have waited for a long statement.
 
-        Attempts that find the cluster unavailable do not count, so an outage ends the call.
+        Attempts that find the cluster unavailable do not count, so an outage ends the call. The
+        time in which a file has moved is added to the period.
         """
+        if isinstance(self._watchdog, TransferWatchdog):
+            self.deadline += self._watchdog.moving_time
         now = time.monotonic()
         if not self._statement_timeout or now - sent < LONG_ATTEMPT:
             return
@@ -249,16 +275,15 @@ class Call:
 
     async def _read(self, e: Endpoint) -> bytes:
         response = await self._open(e)
+        if isinstance(self._watchdog, TransferWatchdog) and not self.request.body:
+            self._watchdog.begin()
         try:
             return await response.read()
         finally:
             self.core.release(response.connection)
 
     async def _open(self, e: Endpoint) -> Response:
-        interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
-        probed = None if self.options.only else e
-        deadline = self._last_deadline if self._statement_timeout else self.deadline
-        self._watchdog = Watchdog(self.core, probed, deadline, interval, local=self.local)
+        self._watchdog = self._new_watchdog(e)
         request, headers = self._attempt_request(), self._attempt_headers(e)
         response = await self.core.open(e, request, headers, self._watchdog)
         try:
@@ -267,6 +292,20 @@ class Call:
             self.core.release(response.connection)
             raise
         return response
+
+    def _new_watchdog(self, e: Endpoint) -> Watchdog:
+        interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
+        probed = None if self.options.only else e
+        deadline = self._last_deadline if self._statement_timeout else self.deadline
+        if not self.request.transfers_file():
+            return Watchdog(self.core, probed, deadline, interval, local=self.local)
+        size = len(self.request.body or b"")
+        watchdog = TransferWatchdog(
+            self.core, probed, deadline, interval, local=self.local, target=e, size=size
+        )
+        if size:
+            watchdog.begin()
+        return watchdog
 
     def _note_refusal(self, error: Union[Error, OSError]) -> bool:
         """Report whether an error refuses the call's credential, and count such errors."""
@@ -319,6 +358,8 @@ class Call:
         if response.status != 200 or not node:
             self.core.skew = clock_skew(response.headers) or self.core.skew
             error = response_error(response.status, response.headers, await response.read())
+            if self.request.transfers_file():
+                error = explain_missing_file_route(error, response.headers)
         refused = error is not None and error.code == "stale_read"
         if self.insistence.active and is_stale(response.headers) and (refused or self.local):
             self._headers = {}  # Its Retry-After does not apply to other nodes.
@@ -378,6 +419,8 @@ class Call:
         if self._limited:
             e, self._limited = self._limited, None
             return e, False
+        if self._search.pending:
+            return self._search.pending.pop(0), False
         self.core.discover(self.options.api_key)
         self.core.measure()
         untried = self._untried()
@@ -474,6 +517,8 @@ class Call:
             return self.request.kind is not Kind.MANAGE
         if error.code == "internal":
             self._mark_unknown()
+        if error.code == "method_not_allowed":
+            return self._search.has_missed_node()
         if error.code == NOT_A_NODE:
             self._mark_down(e, error)
             return self._can_fail_over()

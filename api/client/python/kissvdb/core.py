@@ -82,6 +82,9 @@ class Watchdog:
     def timeout(self) -> float:
         return self.capped(self.interval)
 
+    def on_progress(self, sent: bool) -> None:
+        pass  # Only the deadline of a transfer depends on its progress.
+
     async def on_idle(self, seconds: float) -> None:
         if time.monotonic() >= self.deadline:
             raise DeadlineExceeded("there was no answer in time")
@@ -229,7 +232,7 @@ class Core(ForkSafe):
         if r.strict:
             lines.append("Kiss-Strict: 1")
         if r.body is not None:
-            lines.append("Content-Type: application/json")
+            lines.append(f"Content-Type: {r.media_type}")
         if r.body is not None or r.method != "GET":
             lines.append(f"Content-Length: {len(r.body or b'')}")
         lines += [f"{name}: {as_text(value)}" for name, value in {**r.headers, **headers}.items()]

@@ -51,6 +51,9 @@ class Watchdog(Protocol):
     def timeout(self) -> float:
         """Return the timeout of the next send or receive, in seconds."""
 
+    def on_progress(self, sent: bool) -> None:
+        """Record that bytes have been sent, or else received."""
+
     async def on_idle(self, seconds: float) -> None:
         """Handle `seconds` without progress: raise an OSError to give up, or return to wait on."""
 
@@ -133,7 +136,8 @@ class Connection:
         # A node that refuses a body responds and then closes the connection.
         with suppress(BrokenPipeError, ConnectionResetError, ConnectionAbortedError):
             while rest:
-                sent = await self._watched(partial(self.transport.send, rest[:SEND_SIZE]))
+                send = partial(self.transport.send, rest[:SEND_SIZE])
+                sent = await self._watched(send, sends=True)
                 rest = rest[sent:]
         while True:
             status_line, *fields = await self._head()
@@ -179,18 +183,21 @@ class Connection:
         return part
 
     async def _receive(self) -> bytes:
-        part = await self._watched(self.transport.receive)
+        part = await self._watched(self.transport.receive, sends=False)
         if not part:
             raise UnexpectedEOF("the connection was closed before the end of the answer")
         self.received = True
         return part
 
-    async def _watched(self, transfer: Callable[[float], Awaitable[T]]) -> T:
+    async def _watched(self, transfer: Callable[[float], Awaitable[T]], sends: bool) -> T:
         """Retry a send or receive after each timeout, until the watchdog gives up."""
         assert self.watchdog is not None
         since = time.monotonic()
         while True:
             try:
-                return await transfer(self.watchdog.timeout())
+                result = await transfer(self.watchdog.timeout())
             except IOTimeout:
                 await self.watchdog.on_idle(time.monotonic() - since)
+            else:
+                self.watchdog.on_progress(sends)
+                return result

@@ -127,6 +127,11 @@ class Nodes(ForkSafe):
         with self._lock:
             return any(not e.down for e in self._all)
 
+    def has_other_than(self, endpoints: Set[Endpoint]) -> bool:
+        """Report whether there is a verified endpoint apart from the given ones."""
+        with self._lock:
+            return any(e.verified and e not in endpoints for e in self._all)
+
     def has_current(self) -> bool:
         """Report whether a healthy node is known that is not stale."""
         with self._lock:

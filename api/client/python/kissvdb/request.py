@@ -75,6 +75,7 @@ class Request:
     query: Mapping[str, str] = field(default_factory=dict)
     kind: Kind = Kind.READ
     headers: Mapping[str, str] = field(default_factory=dict)
+    media_type: str = "application/json"  #: the type of the body
     strict: bool = True  #: whether the node should refuse unknown parameters and fields
     #: Disables retries after `overloaded`, because the caller has a fallback.
     tentative: bool = False
@@ -98,8 +99,14 @@ class Request:
         at = as_text(self.path)
         return f"{at}?{'&'.join(pairs)}" if pairs else at
 
+    def transfers_file(self) -> bool:
+        """Report whether the request is an upload or a download, which stands for a CALL."""
+        return self.path.startswith("/v1/file/")
+
     def has_sql_call(self) -> bool:
         """Report whether a statement is a CALL. Parsing the request covers `Client.call` too."""
+        if self.transfers_file():
+            return True
         if not self.path.startswith("/v1/sql/"):
             return False
         try:

@@ -299,8 +299,18 @@ async def with_timeout(
     raise TimeoutError(f"no answer within {timeout:.3g} s")
 
 
+class AsyncReader(asyncio.StreamReader):
+    """Keeps the bytes that have arrived before an error, such as the refusal of a large body."""
+
+    failure: Optional[BaseException] = None  #: the error that has ended the stream
+
+    def set_exception(self, exc: BaseException) -> None:
+        self.failure = exc
+        self.feed_eof()
+
+
 class AsyncTransport:
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def __init__(self, reader: AsyncReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
         self._loop = asyncio.get_running_loop()
 
@@ -315,9 +325,12 @@ class AsyncTransport:
 
     async def receive(self, timeout: float) -> bytes:
         try:
-            return await with_timeout(timeout, self._reader.read(RECEIVE_SIZE))
+            part = await with_timeout(timeout, self._reader.read(RECEIVE_SIZE))
         except TimeoutError:
             raise IOTimeout from None
+        if not part and self._reader.failure:
+            raise self._reader.failure
+        return part
 
     def usable(self) -> bool:
         return (
@@ -388,9 +401,12 @@ class AsyncNet:
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
     ) -> Transport:
         async def open() -> Transport:
-            name = host if tls else None
-            streams = await asyncio.open_connection(host, port, ssl=tls, server_hostname=name)
-            transport = AsyncTransport(*streams)
+            loop, reader = asyncio.get_running_loop(), AsyncReader()
+            protocol = asyncio.StreamReaderProtocol(reader)
+            stream, _ = await loop.create_connection(
+                lambda: protocol, host, port, ssl=tls, server_hostname=host if tls else None
+            )
+            transport = AsyncTransport(reader, asyncio.StreamWriter(stream, protocol, reader, loop))
             self._scopes.current().transports.add(transport)
             return transport
 

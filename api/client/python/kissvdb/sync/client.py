@@ -24,6 +24,7 @@ from ..caller import Caller
 from ..core import Core
 from ..credential import APIKey, check_on_refused
 from ..errors import Error, new_error
+from ..files import OCTET_STREAM, Bytes, File, FileParams, download, upload
 from ..live import live, live_all
 from ..models import (
     TTL,
@@ -453,6 +454,25 @@ class Client(Caller):
         """
         response = self._do(Request("POST", "/v1/sql/abort", kind=Kind.MANAGE))
         return bool(response["aborted"])
+
+    # Files
+
+    def upload(
+        self, name: str, data: Bytes, params: FileParams = None, *, type: str = OCTET_STREAM
+    ) -> Result:
+        """Call the write `name` of the token's set, with `data` as :body and `type` as :type.
+
+        The values of `params` are bound as text, so they cannot be None, booleans, bytes or lists.
+        The time in which bytes are being transferred does not count toward `timeout`.
+        """
+        return self._run(upload(self._core, self._options, name, data, params, type))
+
+    def download(self, name: str, params: FileParams = None) -> File:
+        """Call the query `name` and return its file, or raise NotFound.
+
+        A client without a key uses the public set. See `upload` for `params` and `timeout`.
+        """
+        return self._run(download(self._core, self._options, name, params))
 
     # Transactions
 
