@@ -121,7 +121,7 @@ func (c *goDriver) close() {
 }
 
 func (c *goDriver) call(name string, a *args) (any, error) {
-	for _, family := range []func(string, *args) (any, error){c.keys, c.documents, c.vectors, c.sql, c.follow, c.locks, c.queues} {
+	for _, family := range []func(string, *args) (any, error){c.keys, c.documents, c.vectors, c.sql, c.files, c.follow, c.locks, c.queues} {
 		if result, err := family(name, a); !errors.Is(err, errUnknownCall) {
 			return result, err
 		}

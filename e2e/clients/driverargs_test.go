@@ -83,6 +83,9 @@ type args struct {
 	Params     any
 	Statements []args
 
+	Hex, Type string
+	Repeat    int
+
 	After     uint64
 	Types     []string
 	KeyPrefix string `json:"key_prefix"`

@@ -1,0 +1,399 @@
+package clients_test
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+)
+
+// The table has no unique key, so that an upload that took effect twice leaves two rows.
+const fileSchema = `CREATE TABLE files (id TEXT, body BLOB);
+	CREATE TABLE kissvdb_statements (set_name, name, sql);
+	INSERT INTO kissvdb_statements VALUES
+		('app', 'add', 'INSERT INTO files VALUES (:id, :body)'),
+		('app', 'get', 'SELECT body FROM files WHERE id = :id'),
+		('public', 'get', 'SELECT body FROM files WHERE id = :id')`
+
+// withFiles runs a test with each driver, on a new cluster that has fileSchema.
+func withFiles(t *testing.T, nodes int, test func(*testing.T, *suite)) {
+	t.Parallel()
+	for _, d := range sampledDrivers() {
+		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
+			s := &suite{t: t, nodes: startGateways(t, nodes, withVisitors(100), withLargeBodies), saved: object{}}
+			s.start(d)
+			must(t, s.request(new(runScript(t, fileSchema))))
+			s.nodes.fault(t, "apply", "")
+			must(t, s.call(&step{Call: "open", Args: object{"token": annsToken()}}))
+			test(t, s)
+		})
+	}
+}
+
+func withLargeBodies(cfg *api.Config) { cfg.MaxBodyBytes = 16 << 20 }
+
+func annsToken() object { return object{"sub": "ann", "sql": object{"set": "app"}} }
+
+// A sample is a file that repeats a random pattern.
+type sample struct {
+	id      string
+	pattern []byte
+	repeat  int
+}
+
+// newSample returns a file of about the given size. The pattern's length is a prime, so that it does not line up with buffers.
+func newSample(id string, size int) sample {
+	pattern := make([]byte, 251)
+	for i := range pattern {
+		pattern[i] = byte(rand.Uint32())
+	}
+	return sample{id, pattern, size / len(pattern)}
+}
+
+func (f sample) data() []byte { return bytes.Repeat(f.pattern, f.repeat) }
+
+func (f sample) upload() *step {
+	args := object{"name": "add", "hex": hex.EncodeToString(f.pattern), "repeat": f.repeat, "params": object{"id": f.id}}
+	return &step{Call: "upload", Args: args, Want: object{"rows_affected": 1.0}}
+}
+
+// download returns a step that expects the file. It fails if the file is stored twice.
+func (f sample) download() *step {
+	return &step{Call: "download", Args: object{"name": "get", "params": object{"id": f.id}}, Want: object{"sha256": digest(f.data())}}
+}
+
+// interceptFiles passes the nth transfer from now on to the nth interceptor, and later ones to the last interceptor.
+func (f *gateways) interceptFiles(interceptors ...interceptor) {
+	var count atomic.Int64
+	f.locked(func() {
+		f.intercept = func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			if !strings.HasPrefix(r.URL.Path, "/v1/file/") {
+				gateway.ServeHTTP(w, r)
+				return
+			}
+			interceptors[min(int(count.Add(1)), len(interceptors))-1](w, r, gateway)
+		}
+	})
+}
+
+func passOn(w http.ResponseWriter, r *http.Request, gateway http.Handler) { gateway.ServeHTTP(w, r) }
+
+func loseResponse(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+	gateway.ServeHTTP(httptest.NewRecorder(), r)
+	w.WriteHeader(http.StatusBadGateway)
+}
+
+// lackRoute makes a node respond like a node of version 0.9.0.
+func lackRoute(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+	r.URL.Path = "/v1/unknown"
+	gateway.ServeHTTP(w, r)
+}
+
+// ignoreBody responds without reading the request's body, as a node does if it refuses the credential.
+func ignoreBody(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+	empty := r.Clone(r.Context())
+	empty.Body, empty.ContentLength = http.NoBody, 0
+	_, _ = w.Write(copyHeader(w, empty, gateway))
+}
+
+// copyHeader sends the header of the node's response, and returns its body.
+func copyHeader(w http.ResponseWriter, r *http.Request, gateway http.Handler) []byte {
+	res := httptest.NewRecorder()
+	gateway.ServeHTTP(res, r)
+	maps.Copy(w.Header(), res.Header())
+	w.WriteHeader(res.Code)
+	return res.Body.Bytes()
+}
+
+// breakOff returns an interceptor that sends all but the last byte of a response, with the given Connection header.
+func breakOff(connection string) interceptor {
+	return func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+		w.Header().Set("Connection", connection)
+		body := copyHeader(w, r, gateway)
+		_, _ = w.Write(body[:len(body)-1]) // The server closes the connection, because Content-Length is not reached.
+	}
+}
+
+// TestFilesAfterFaults checks what each client makes of broken and refused transfers.
+func TestFilesAfterFaults(t *testing.T) {
+	withFiles(t, 1, func(t *testing.T, s *suite) {
+		photo := newSample("photo", 1_500_000)
+		s.nodes.interceptFiles(loseResponse, passOn)
+		must(t, s.call(photo.upload()))
+		s.nodes.interceptFiles(breakOff("keep-alive"), breakOff("close"), passOn)
+		must(t, s.call(photo.download()))
+
+		must(t, s.call(&step{Call: "open", Args: object{"key": ""}}))
+		must(t, s.call(photo.download()))
+
+		listed := object{"sub": "ann", "sql": object{"statements": object{"add": "INSERT INTO files VALUES (:id, :body)"}}}
+		renamed := func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			r.URL.RawQuery = "" // The node refuses the call, as it does if the text has come to need another parameter.
+			r.Header.Del("Idempotency-Key")
+			gateway.ServeHTTP(w, r)
+		}
+		note := newSample("note", 1000)
+		for _, tt := range []struct {
+			name     string
+			open     object
+			call     *step
+			attempts []interceptor
+			want     string
+		}{
+			{"a download never completes", object{"token": annsToken(), "retry_ms": 500}, photo.download(), []interceptor{breakOff("close")}, "unreachable"},
+			{"a download meets an old node", object{"token": annsToken()}, photo.download(), []interceptor{lackRoute}, "method_not_allowed"},
+			{"an upload meets an old node", object{"token": annsToken()}, note.upload(), []interceptor{lackRoute}, "method_not_allowed"},
+			{"a retry meets an old node", object{"token": listed}, note.upload(), []interceptor{loseResponse, lackRoute}, "unknown_outcome"},
+			{"a retry meets another text", object{"token": annsToken()}, note.upload(), []interceptor{loseResponse, renamed}, "unknown_outcome"},
+			{"a visitor uploads", object{"key": ""}, newSample("", 7_000_000).upload(), []interceptor{ignoreBody}, "unauthorized"},
+		} {
+			must(t, s.call(&step{Call: "open", Args: tt.open}))
+			s.nodes.interceptFiles(tt.attempts...)
+			if got := s.errorCode(*tt.call); got != tt.want {
+				t.Errorf("%s: got %q, want %s", tt.name, got, tt.want)
+			}
+		}
+	})
+}
+
+// upgradeOnly makes all nodes lack the routes for files, except for the given one while isUp reports true. That node is
+// otherwise unreachable.
+func (f *gateways) upgradeOnly(upgraded *gateway, isUp func() bool) {
+	f.locked(func() {
+		f.intercept = func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			switch {
+			case r.Host == upgraded.address && !isUp():
+				panic(http.ErrAbortHandler)
+			case r.Host != upgraded.address && strings.HasPrefix(r.URL.Path, "/v1/file/"):
+				lackRoute(w, r, gateway)
+			default:
+				gateway.ServeHTTP(w, r)
+			}
+		}
+	})
+}
+
+// TestFilesDuringUpgrade checks that a client finds the only node that has the routes for files.
+func TestFilesDuringUpgrade(t *testing.T) {
+	withFiles(t, 3, func(t *testing.T, s *suite) {
+		missing := &step{Call: "download", Args: object{"name": "get", "params": object{"id": "none"}}, Error: "not_found"}
+		for _, upgraded := range s.nodes.all {
+			s.nodes.upgradeOnly(upgraded, func() bool { return true })
+			note := newSample(upgraded.address, 1000)
+			for _, call := range []*step{
+				{Call: "open", Args: object{"token": annsToken()}}, note.upload(), note.download(), missing,
+				{Call: "open", Args: object{"key": ""}}, note.download(), missing,
+			} {
+				must(t, s.call(call))
+			}
+		}
+
+		// The upgraded node is down during the first searches.
+		var requests atomic.Int64
+		must(t, s.call(&step{Call: "open", Args: object{"token": annsToken()}}))
+		s.nodes.upgradeOnly(s.nodes.all[0], func() bool { return requests.Add(1) > 6 })
+		note := newSample("late", 1000)
+		must(t, s.call(note.upload()))
+		must(t, s.call(note.download()))
+
+		s.nodes.interceptFiles(lackRoute)
+		must(t, s.call(&step{Call: "download", Args: missing.Args, Error: "method_not_allowed", Message: "upgrade the nodes"}))
+		must(t, s.call(&step{Call: "open", Args: object{"key": ""}}))
+		must(t, s.call(&step{Call: "download", Args: missing.Args, Error: "unauthorized"}))
+	})
+}
+
+// TestLargestFiles transfers a file that fills a row of 8 MiB, and one that exceeds it.
+func TestLargestFiles(t *testing.T) {
+	withFiles(t, 1, func(t *testing.T, s *suite) {
+		largest := newSample("a", 8<<20-16)
+		must(t, s.call(largest.upload()))
+		must(t, s.call(largest.download()))
+		excessive := newSample("b", 8<<20+1000).upload()
+		must(t, s.call(&step{Call: "upload", Args: excessive.Args, Error: "sqlite_error", Message: "too big"}))
+	})
+}
+
+// TestDownloadsSeeUploads checks that a download makes its node catch up with the client's upload.
+func TestDownloadsSeeUploads(t *testing.T) {
+	withFiles(t, 1, func(t *testing.T, s *suite) {
+		var written, required atomic.Pointer[string]
+		s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			body := copyHeader(w, r, gateway)
+			written.Store(new(w.Header().Get("Kiss-Offset")))
+			_, _ = w.Write(body)
+		}, func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			required.Store(new(cmp.Or(r.Header.Get("Kiss-Min-Offset"), r.URL.Query().Get("min_offset"))))
+			gateway.ServeHTTP(w, r)
+		})
+		note := newSample("note", 1000)
+		must(t, s.call(note.upload()))
+		must(t, s.call(note.download()))
+		if got, want := *required.Load(), *written.Load(); got != want || got == "" {
+			t.Errorf("the download requires offset %q, but the upload has offset %q", got, want)
+		}
+	})
+}
+
+// TestUploadsSurviveKills kills the leader during uploads: before their bodies arrive, and after they have taken effect.
+func TestUploadsSurviveKills(t *testing.T) {
+	testenv.Long(t)
+	withFiles(t, 3, func(t *testing.T, s *suite) {
+		var files []sample
+		for _, takesEffect := range []bool{false, true} {
+			var calls, results []any
+			for range 4 {
+				f := newSample(fmt.Sprint(len(files)), 1_000_000)
+				files = append(files, f)
+				calls = append(calls, object{"call": "upload", "args": f.upload().Args})
+				results = append(results, object{"result": f.upload().Want})
+			}
+			arrived, killed, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+			s.nodes.interceptFiles(passOn, func(_ http.ResponseWriter, r *http.Request, gateway http.Handler) {
+				if takesEffect {
+					gateway.ServeHTTP(httptest.NewRecorder(), r)
+				}
+				close(arrived)
+				<-killed
+				panic(http.ErrAbortHandler)
+			}, passOn)
+			go func() { done <- s.call(&step{Call: "together", Args: object{"calls": calls}, Want: results}) }()
+			select {
+			case <-arrived:
+			case err := <-done:
+				t.Fatalf("the uploads have ended early: %v", err)
+			}
+			s.nodes.fault(t, "kill", "leader")
+			close(killed)
+			must(t, <-done)
+			for _, f := range files {
+				must(t, s.call(f.download()))
+			}
+			s.nodes.fault(t, "restart", "")
+		}
+		for _, m := range s.nodes.cluster.Members() {
+			node := open(t, client.Config{APIKey: casesKey}, m.URL).At(m.URL).Linearizable()
+			for _, f := range files {
+				rows, err := node.Query(t.Context(), "SELECT body = ? equal FROM files WHERE id = ?", f.data(), f.id)
+				must(t, err)
+				if got := fmt.Sprintf("%s", rows.Rows); got != `[{"equal":1}]` {
+					t.Errorf("%s, file %s: %s", m.ID, f.id, got)
+				}
+			}
+		}
+	})
+}
+
+// A slowLink takes about three seconds for a file. Meanwhile, it has no room for other requests to the same node.
+type slowLink struct {
+	full      atomic.Pointer[string] // the host to which a file is moving
+	transfers atomic.Int64
+}
+
+func (l *slowLink) intercept(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+	if !strings.HasPrefix(r.URL.Path, "/v1/file/") {
+		if host := l.full.Load(); host != nil && *host == r.Host {
+			<-r.Context().Done()
+			return
+		}
+		gateway.ServeHTTP(w, r)
+		return
+	}
+	l.transfers.Add(1)
+	if r.Method == http.MethodGet {
+		body := copyHeader(w, r, gateway)
+		l.carry(w, bytes.NewReader(body), r.Host, int64(len(body)))
+		return
+	}
+	var body bytes.Buffer
+	l.carry(&body, r.Body, r.Host, r.ContentLength)
+	r.Body = io.NopCloser(&body)
+	gateway.ServeHTTP(w, r)
+}
+
+func (l *slowLink) carry(to io.Writer, from io.Reader, host string, size int64) {
+	l.full.Store(&host)
+	defer l.full.Store(nil)
+	for range time.Tick(30 * time.Millisecond) {
+		if _, err := io.CopyN(to, from, size/100); err != nil {
+			return
+		}
+	}
+}
+
+// TestSlowTransfers moves a file for longer than the retry period, while the probes of its node get no response.
+func TestSlowTransfers(t *testing.T) {
+	testenv.Long(t)
+	withFiles(t, 3, func(t *testing.T, s *suite) {
+		must(t, s.call(&step{Call: "open", Args: object{"token": annsToken(), "retry_ms": 2000}}))
+		photo := newSample("photo", 1_500_000)
+		for _, call := range []*step{photo.upload(), photo.download()} {
+			var link slowLink
+			s.nodes.locked(func() { s.nodes.intercept = link.intercept })
+			must(t, s.call(call))
+			if n := link.transfers.Load(); n != 1 {
+				t.Errorf("the %s took %d attempts", call.Call, n)
+			}
+		}
+
+		// The time of a slow attempt does not count toward the retry period.
+		s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			body := copyHeader(w, r, gateway)
+			new(slowLink).carry(w, bytes.NewReader(body[1:]), r.Host, int64(len(body)))
+		}, passOn)
+		must(t, s.call(photo.download()))
+
+		// The bytes arrive in bursts that are further apart than the retry period.
+		must(t, s.call(&step{Call: "open", Args: object{"token": annsToken(), "retry_ms": 1000}}))
+		s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+			body := copyHeader(w, r, gateway)
+			bursts := time.Tick(1500 * time.Millisecond)
+			_, _ = w.Write(body[:len(body)/2])
+			<-bursts
+			_, _ = w.Write(body[len(body)/2:])
+		})
+		must(t, s.call(photo.download()))
+	})
+}
+
+// TestStalledTransfers freezes a node in the middle of a transfer.
+func TestStalledTransfers(t *testing.T) {
+	testenv.Long(t)
+	withFiles(t, 3, func(t *testing.T, s *suite) {
+		photo := newSample("photo", 1_500_000)
+		for _, call := range []*step{photo.upload(), photo.download()} {
+			var frozen atomic.Pointer[string]
+			thawed := make(chan struct{})
+			s.nodes.locked(func() {
+				s.nodes.intercept = func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+					isFirst := strings.HasPrefix(r.URL.Path, "/v1/file/") && frozen.CompareAndSwap(nil, &r.Host)
+					if isFirst && r.Method == http.MethodGet {
+						_, _ = w.Write(copyHeader(w, r, gateway)[:100_000])
+					}
+					if host := frozen.Load(); host != nil && *host == r.Host {
+						<-thawed
+						panic(http.ErrAbortHandler)
+					}
+					gateway.ServeHTTP(w, r)
+				}
+			})
+			err := s.call(call)
+			close(thawed)
+			must(t, err)
+		}
+	})
+}
