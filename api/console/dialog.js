@@ -113,7 +113,8 @@ export const copyable = code => h('div', { class: 'command' }, h('code', {}, cod
  * @param {Blob} data
  */
 export function download(name, data) {
-  const url = URL.createObjectURL(data);
+  // The URL has the origin of the console. With this type, a browser never opens it as a page.
+  const url = URL.createObjectURL(new Blob([data], { type: 'application/octet-stream' }));
   h('a', { href: url, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }

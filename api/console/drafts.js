@@ -45,10 +45,13 @@ class Drafts extends EventTarget {
   store() {
     clearTimeout(this.#timer);
     this.#timer = 0;
-    try {
-      sessionStorage.setItem('drafts', JSON.stringify([...this.all]));
-    } catch { // The storage is full. The drafts stay in memory, and the page warns before it is unloaded.
-      sessionStorage.removeItem('drafts');
+    const entries = [...this.all].map(entry => JSON.stringify(entry));
+    sessionStorage.removeItem('drafts');
+    for (const { length } of [...entries].sort((a, b) => b.length - a.length)) {
+      try {
+        return sessionStorage.setItem('drafts', `[${entries.filter(entry => entry.length <= length)}]`);
+      } catch { // The storage is full. The largest draft stays only in memory, and the page warns before it is unloaded.
+      }
     }
   }
 }

@@ -36,7 +36,7 @@ export async function exportDocuments(collection, documents) {
     const plain = isObject(doc) && !Object.keys(doc).some(name => RESERVED.test(name));
     lines.push(`${JSON.stringify({ _id: id, _expires_at_ms: expires_at_ms, ...(plain ? doc : { _doc: doc }) })}\n`);
   }
-  download(`${collection}.jsonl`, new Blob(lines, { type: 'application/x-ndjson' }));
+  download(`${collection}.jsonl`, new Blob(lines));
   notify(t('Exported: {count}', { count: lines.length }));
 }
 

@@ -1,7 +1,9 @@
 import { h } from '../dom.js';
 import { t } from '../i18n.js';
+import { fromHex } from './bytes.js';
+import { FilePanel, imageExtension } from './file.js';
 import { hasTextAffinity } from './schema.js';
-import { bind, isNumber, same } from './value.js';
+import { bind, blob, isNumber, same } from './value.js';
 
 /** @typedef {import('./schema.js').Column} Column */
 /** @typedef {import('./value.js').Kind} Kind */
@@ -21,6 +23,8 @@ export const KINDS = {
 
 /** A longer value is shown only on request, because laying it out can take seconds. */
 const MAX_SHOWN = 50_000;
+/** A longer blob is changed only as a file, and a longer text is not shown merely because it gets the focus. */
+const MAX_TYPED = 1_000_000;
 /** A long value is not wrapped if it has a longer word, because browsers are very slow to break such words. */
 const MAX_WRAPPED_WORD = 10_000;
 
@@ -38,6 +42,16 @@ function usualKind(type, text) {
 
 /** @type {(kind: string) => boolean} */
 const hasText = kind => kind !== 'null' && kind !== 'default';
+
+/** @type {(value: Value) => boolean} */
+const isOnlyFile = ({ kind, text }) => kind === 'blob' && text.length > MAX_TYPED;
+
+/** @type {(value: Value) => boolean} */
+const isShownAtOnce = ({ kind, text }) => text.length <= MAX_SHOWN && !(kind === 'blob' && imageExtension(text));
+
+/** @type {(value: Value) => boolean} */
+const isUnbroken = ({ text }) =>
+  text.length > MAX_SHOWN && text.split(/\s/).some(word => word.length > MAX_WRAPPED_WORD);
 
 /** Describes a column in a few words.
  *  @type {(column: Column) => string} */
@@ -63,7 +77,10 @@ export class Field {
   #kind;
   /** Whether typing sets the kind, because neither a stored value nor the user has chosen a kind. */
   #guessing;
+  /** The text area, which is empty while it is hidden. */
   #text;
+  #file;
+  #revealer = h('button', { type: 'button', onclick: () => this.#edit() });
   #problem = h('p', { class: 'error' });
 
   /**
@@ -73,9 +90,10 @@ export class Field {
    * @param {Value} [options.value]
    * @param {string} [options.type] the declared type that suggests the kind of a new value
    * @param {string} options.placeholder describes the default value
+   * @param {string} options.fileName the name of a downloaded blob, without an extension
    * @param {HTMLElement[]} options.links
    */
-  constructor(column, { base, value = base, type, placeholder, links }) {
+  constructor(column, { base, value = base, type, placeholder, fileName, links }) {
     const { name } = column;
     this.#column = column;
     this.#base = base;
@@ -90,16 +108,18 @@ export class Field {
     this.#kind = h('select', { 'aria-label': t('Type of {name}', { name }), oninput: () => this.#kindChosen() },
       ...Object.entries(KINDS).filter(([kind]) => offered.has(kind))
         .map(([kind, label]) => h('option', { value: kind, selected: kind === value.kind }, label)));
-    const hidden = value.text.length > MAX_SHOWN;
-    const unbroken = hidden && value.text.split(/\s/).some(word => word.length > MAX_WRAPPED_WORD);
     this.#text = h('textarea', {
-      'aria-label': name, value: value.text, hidden, dir: 'auto', spellcheck: 'false', autocapitalize: 'off',
-      wrap: unbroken ? 'off' : 'soft', oninput: () => this.#typed(), onkeydown: submitOnEnter,
+      'aria-label': name, dir: 'auto', spellcheck: 'false', autocapitalize: 'off',
+      oninput: () => this.#typed(), onkeydown: submitOnEnter,
+    });
+    this.#file = new FilePanel(fileName, {
+      chosen: bytes => this.#fileChosen(bytes),
+      failed: message => { this.#problem.textContent = message; },
     });
     this.element = h('div', { class: 'field' },
-      h('div', {}, h('bdi', {}, name), h('small', {}, columnFacts(column)), ...links, this.#kind), this.#text,
-      hidden && h('button', { type: 'button', onclick: () => this.focus() }, t('Show the long value')), this.#problem);
-    this.#update();
+      h('div', {}, h('bdi', {}, name), h('small', {}, columnFacts(column)), ...links, this.#kind),
+      this.#text, this.#file.element, this.#revealer, this.#problem);
+    this.#set(value);
   }
 
   get edited() { return !same(this.value, this.#base); }
@@ -108,11 +128,14 @@ export class Field {
   set locked(locked) {
     this.#text.readOnly = locked || !!this.#column.generated;
     this.#kind.disabled = this.#text.readOnly;
+    this.#file.locked = this.#text.readOnly;
   }
 
   focus() {
-    this.#reveal();
-    this.#text.focus();
+    if (!this.#text.hidden) this.#text.focus();
+    else if (this.value.kind === 'blob') this.#file.focus();
+    else if (this.value.text.length > MAX_TYPED) this.#revealer.focus();
+    else this.#edit();
   }
 
   /** Returns whether the value can be saved, and shows the reason if not. */
@@ -126,28 +149,50 @@ export class Field {
     }
   }
 
+  /** Replaces the value, and shows its text unless that is long or an image.
+   *  @param {Value} value */
+  #set(value) {
+    this.value = value;
+    this.#kind.value = value.kind;
+    this.#text.value = '';
+    this.#text.hidden = true;
+    this.#text.wrap = isUnbroken(value) ? 'off' : 'soft';
+    this.#revealer.hidden = isOnlyFile(value);
+    this.#revealer.textContent = value.kind === 'blob' ? t('Show in hex') : t('Show the long value');
+    if (isShownAtOnce(value)) this.#reveal();
+    this.#update();
+  }
+
   #reveal() {
-    this.element.querySelector('button')?.remove();
+    this.#text.value = this.value.text;
     this.#text.hidden = false;
+    this.#revealer.hidden = true;
+  }
+
+  #edit() {
+    this.#reveal();
+    this.#text.focus();
   }
 
   #typed() {
     if (this.#guessing) this.#kind.value = usualKind(this.#type, this.#text.value);
-    this.#changed();
+    this.value = { kind: /** @type {Kind} */ (this.#kind.value), text: this.#text.value };
+    this.#update();
   }
 
   #kindChosen() {
-    const kind = this.#kind.value;
+    const kind = /** @type {Kind} */ (this.#kind.value);
+    const text = hasText(kind) && !isOnlyFile(this.value) ? this.value.text : '';
     this.#guessing = !hasText(kind);
-    if (!hasText(kind)) this.#text.value = '';
-    else if (kind === this.#base.kind && !this.#text.value) this.#text.value = this.#base.text;
-    this.#reveal();
-    this.#changed();
+    this.#set(kind === this.#base.kind && !text ? this.#base : { kind, text });
   }
 
-  #changed() {
-    this.value = { kind: /** @type {Kind} */ (this.#kind.value), text: this.#text.value };
-    this.#update();
+  /** @param {Uint8Array} bytes */
+  #fileChosen(bytes) {
+    if (this.#text.readOnly) return; // A save has begun while the file was read.
+    this.#guessing = false;
+    this.#set(blob(bytes));
+    this.element.dispatchEvent(new Event('input', { bubbles: true }));
   }
 
   #update() {
@@ -155,6 +200,8 @@ export class Field {
     this.#text.placeholder = kind === 'default' ? this.#placeholder : kind === 'null' ? 'NULL' : t('empty');
     // The number of rows matters only in browsers without the CSS property field-sizing.
     this.#text.rows = Math.min(12, text.split('\n', 12).length + Math.floor(text.length / 60));
+    this.#file.element.hidden = (hasText(kind) ? kind : usualKind(this.#type, '')) !== 'blob';
+    this.#file.show(kind === 'blob' ? fromHex(text) : undefined);
     this.#problem.textContent = '';
     this.element.dataset.kind = kind;
     this.element.classList.toggle('edited', this.edited);

@@ -10,7 +10,7 @@ import { referenceLinks, tableURL } from './filter.js';
 import { rowTitle } from './grid.js';
 import { describeImpact, readImpact } from './impact.js';
 import {
-  deleteStatement, insertStatement, readRow, returnedKey, sameRow, storedColumns, updateStatement,
+  comparesAll, deleteStatement, insertStatement, readRow, returnedKey, sameRow, storedColumns, updateStatement,
 } from './row.js';
 import { expectedType, isWritable } from './schema.js';
 import { DEFAULT, NULL, display } from './value.js';
@@ -169,6 +169,7 @@ export class RowForm {
         base: base ? base.get(name) ?? NULL : DEFAULT,
         value: edits.get(name),
         type: expectedType(schema, column),
+        fileName: `${schema.name} ${this.#title} ${name}`.replace(/[^\p{L}\p{N}_]+/gu, '-'),
         placeholder: automatic ? t('automatic') : fallback ?? (notnull ? t('required') : 'NULL'),
         links: base ? referenceLinks(schema, name, base) : [],
       })];
@@ -246,6 +247,10 @@ export class RowForm {
     const repeated = !!this.#pending;
     const write = this.#pending ?? await this.#prepare(problem);
     if (!write) return;
+    if (!repeated && this.#base && !comparesAll(this.#base, this.#edits)) {
+      const stored = await this.#read();
+      if (!this.#isBase(stored)) return this.#resolve(stored);
+    }
     this.#pending = write;
     this.#outdated.hidden = true;
     this.#storeDraft();

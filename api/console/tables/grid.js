@@ -1,9 +1,9 @@
 import { h, icon, iconButton, show } from '../dom.js';
 import { Table } from '../table.js';
-import { t } from '../i18n.js';
+import { bytes, t } from '../i18n.js';
 import { referenceLinks } from './filter.js';
 import { Listing, MAX_COLUMNS } from './listing.js';
-import { display, shorten } from './value.js';
+import { display, isHex, shorten } from './value.js';
 
 /** @typedef {import('./listing.js').Locator} Locator */
 
@@ -28,6 +28,14 @@ function cell(value) {
     case 'blob': case 'bytes': return h('code', { class: 'keyword' }, display(shorten(value, BLOB_DIGITS)));
     default: return h('bdi', {}, oneLine(value));
   }
+}
+
+/** Shows the size of a blob that does not fit its cell, or of a text whose start was not read.
+ *  @param {import('./value.js').Value} value */
+function cellSize(value) {
+  const { text, size = text.length / 2, shortened } = value;
+  const shown = isHex(value) ? shortened || text.length > BLOB_DIGITS : shortened && !text;
+  return shown && h('small', {}, bytes(size));
 }
 
 /** Shows a page of rows and its controls. If it can, it follows the changes of the rows while the tab is visible. */
@@ -141,7 +149,8 @@ export class Grid {
       title: rowTitle(locator),
       label: icon('expand'),
       fields: [...cells].map(([name, value], i) =>
-        [`${i}`, h('span', { class: 'cell' }, cell(value), ...referenceLinks(this.#schema, name, cells))]),
+        [`${i}`, h('span', { class: 'cell' },
+          cell(value), cellSize(value), ...referenceLinks(this.#schema, name, cells))]),
     })), empty);
     this.#next.disabled = !more;
     const range = rows.length ? t('Rows {first}–{last}', { first: start + 1, last: start + rows.length }) : '';

@@ -8,7 +8,7 @@ import { number, t } from '../i18n.js';
 import { DELETES, countReached, readCascade } from './cascade.js';
 import { hasKey, keyOf } from './row.js';
 import { fold } from './schema.js';
-import { bind, identifier, resultColumns } from './value.js';
+import { bind, identifier, isLong, resultColumns } from './value.js';
 
 /** @typedef {import('../../client.js').KissVDB} KissVDB */
 /** @typedef {import('../dom.js').Child} Child */
@@ -29,11 +29,13 @@ import { bind, identifier, resultColumns } from './value.js';
 
 const TRIGGERS = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY name";
 
-/** Returns the edited columns that change for a foreign key, which compares with affinity and collation.
+/** Returns the edited columns that change for a foreign key, which compares with affinity and collation. A long
+ *  value is taken to change, which saves sending it twice.
  *  @type {(db: KissVDB, schema: Schema, key: Key, edits: Values) => Promise<string[]>} */
 async function changedColumns(db, schema, key, edits) {
   /** @type {any[]} */ const params = [];
-  const list = resultColumns([...edits].map(([name, value]) => `${identifier(name)} IS ${bind(value, params)}`));
+  const list = resultColumns([...edits].map(([name, value]) =>
+    (isLong(value) ? '0' : `${identifier(name)} IS ${bind(value, params)}`)));
   const sql = `SELECT ${list} FROM ${identifier(schema.name)} WHERE ${hasKey(schema, key, params)}`;
   const [equal] = await db.query(sql, params);
   return [...edits.keys()].filter((_, i) => !equal?.[i]);

@@ -3,9 +3,9 @@
 import { session } from '../session.js';
 import { t } from '../i18n.js';
 import { whereClause } from './filter.js';
-import { allColumns, decodeRow, keyOf, selectList } from './row.js';
+import { allColumns, decodeRow, keyOf, readFirst, selectList } from './row.js';
 import { DEFINITION, keyColumns } from './schema.js';
-import { decode, encoded, identifier, resultColumns, same } from './value.js';
+import { asCell, decodeCell, encoded, encodedCell, identifier, resultColumns, same } from './value.js';
 
 /** @typedef {import('./schema.js').Schema} Schema */
 /** @typedef {import('./schema.js').Term} Term */
@@ -13,10 +13,12 @@ import { decode, encoded, identifier, resultColumns, same } from './value.js';
 /** @typedef {{locator: Locator, cells: import('./value.js').Values}} ListedRow the cells may be shortened */
 /** @typedef {{rows: ListedRow[], more: boolean, altered: boolean}} Rows `altered` means that the schema is outdated */
 
-/** These limits keep a page within the 1 MiB of a live query. */
+/** With shortened cells, these limits keep a page within the 1 MiB of a live query. */
 export const PAGE_SIZE = 50;
 export const MAX_COLUMNS = 100;
-const CELL_BYTES = 120;
+
+/** @type {(a: import('./value.js').Value, b: import('./value.js').Value) => boolean} */
+const sameCell = (a, b) => same(a, b) && a.size === b.size;
 
 /** The page of a table that the parameters `where`, `sort` and `page` of a URL select. It never counts the rows. */
 export class Listing {
@@ -74,10 +76,9 @@ export class Listing {
   async readAt(position, listed = new Map()) {
     const columns = allColumns(this.#schema);
     if (columns.every(name => listed.has(name) && !listed.get(name)?.shortened)) return listed;
-    const { sql, params } = this.#select(selectList(columns), position, 1);
-    const [result] = await session.db.query(sql, params);
+    const result = await readFirst(session.db, this.#select(selectList(columns), position, 1));
     if (!result) return undefined;
-    if (![...listed.values()].every((cell, i) => same(cell, decode(result[i], CELL_BYTES)))) {
+    if (![...listed.values()].every((cell, i) => sameCell(cell, asCell(result[i])))) {
       throw new Error(t('The row has changed or moved. Refresh the rows, and open it again.'));
     }
     return decodeRow(columns, result);
@@ -88,7 +89,7 @@ export class Listing {
   /** Selects whole keys and shortened cells. An extra row tells whether there is another page. */
   #statement() {
     const keys = keyColumns(this.#schema).map(name => encoded(name));
-    const cells = this.#shown.map(name => encoded(name, CELL_BYTES));
+    const cells = this.#shown.map(name => encodedCell(name));
     return this.#select(resultColumns([...keys, ...cells]), this.start, PAGE_SIZE + 1);
   }
 
@@ -97,7 +98,7 @@ export class Listing {
     const keys = keyColumns(this.#schema);
     const rows = results.slice(0, PAGE_SIZE).map((result, i) => ({
       locator: keyOf(this.#schema, decodeRow(keys, result)) ?? this.start + i,
-      cells: new Map(this.#shown.map((name, j) => [name, decode(result[keys.length + j], CELL_BYTES)])),
+      cells: new Map(this.#shown.map((name, j) => [name, decodeCell(result[keys.length + j])])),
     }));
     return { rows, more: results.length > PAGE_SIZE, altered: this.#isAltered(definition) };
   }

@@ -1,13 +1,18 @@
 // Reads one row, and builds the statements that write it.
 
 import { keyColumns } from './schema.js';
-import { NULL, bind, decode, encoded, identifier, resultColumns, same, storageClass } from './value.js';
+import {
+  NULL, bind, bindBytes, bytesOf, decode, encoded, identifier, isLong, resultColumns, same, storageClass,
+} from './value.js';
 
 /** @typedef {import('./schema.js').Schema} Schema */
 /** @typedef {import('./value.js').Statement} Statement */
 /** @typedef {import('./value.js').Values} Values */
 /** @typedef {[column: string, value: import('./value.js').Value][]} Key identifies one row */
 /** @typedef {(params: any[]) => string} Guard returns a further condition of a write, and appends its parameters */
+
+/** The number of bytes of long values, old and new, that a write carries. In base64, they fit MAX_BODY_BYTES. */
+const MAX_CARRIED = 11 << 20;
 
 /** @type {(row: Values, columns: string[]) => Key} */
 const pick = (row, columns) => columns.map(name => [name, row.get(name) ?? NULL]);
@@ -50,19 +55,41 @@ export function hasKey({ primaryKey }, key, params) {
   }).join(' AND ');
 }
 
+/** @type {(values: import('./value.js').Value[]) => number} */
+const longBytes = values => values.filter(isLong).reduce((sum, value) => sum + bytesOf(value).length, 0);
+
+/** Returns whether an update has room for all old values beside the new ones, and so compares every byte.
+ *  @type {(base: Values, edits: Values) => boolean} */
+export const comparesAll = (base, edits) => longBytes([...base.values(), ...edits.values()]) <= MAX_CARRIED;
+
 /**
  * Returns the condition that finds a row only if all columns have the same bytes and storage classes as in `base`. The
- * key alone does not identify a row, because a new row can get the key of a deleted row.
- * @type {(schema: Schema, base: Values, params: any[]) => string}
+ * key alone does not identify a row, because a new row can get the key of a deleted row. Of the long values, it compares
+ * the sizes and the first `room` bytes.
+ * @type {(schema: Schema, base: Values, room: number, params: any[]) => string}
  */
-function isUnchanged(schema, base, params) {
+function isUnchanged(schema, base, room, params) {
   const found = hasKey(schema, /** @type {Key} */ (keyOf(schema, base)), params);
   const equal = pick(base, storedColumns(schema)).map(([name, value]) => {
     const c = identifier(name);
-    return `+${c} IS ${bind(value, params)} COLLATE BINARY AND typeof(${c}) = '${storageClass(value)}'`;
+    const sameClass = `typeof(${c}) = '${storageClass(value)}'`;
+    if (!isLong(value)) return `+${c} IS ${bind(value, params)} COLLATE BINARY AND ${sameClass}`;
+    const bytes = bytesOf(value);
+    const start = bytes.subarray(0, Math.max(room, 0));
+    room -= start.length;
+    return `${sameClass} AND octet_length(${c}) IS ${bytes.length} AND ` +
+      `substr(CAST(${c} AS BLOB), 1, ${start.length}) IS ${bindBytes(start, params)}`;
   });
   // A chain of ANDs would exceed SQLite's limit on the depth of expressions in a very wide table.
   return `${found} AND 0 NOT IN (${equal.join(', ')})`;
+}
+
+/** Returns the first row of a query. It is read as NDJSON, whose size has no limit.
+ *  @type {(db: import('../../client.js').KissVDB, query: Statement) => Promise<Record<number, any> | undefined>} */
+export async function readFirst(db, { sql, params }) {
+  const results = [];
+  for await (const result of db.rows(sql, params)) results.push(result);
+  return results[0];
 }
 
 /** @type {(db: import('../../client.js').KissVDB, schema: Schema, key: Key) => Promise<Values | undefined>} */
@@ -70,7 +97,7 @@ export async function readRow(db, schema, key) {
   /** @type {any[]} */ const params = [];
   const columns = allColumns(schema);
   const sql = `SELECT ${selectList(columns)} FROM ${identifier(schema.name)} WHERE ${hasKey(schema, key, params)}`;
-  const [result] = await db.query(`${sql} LIMIT 1`, params);
+  const result = await readFirst(db, { sql: `${sql} LIMIT 1`, params });
   return result && decodeRow(columns, result);
 }
 
@@ -99,7 +126,8 @@ export function insertStatement(schema, values) {
 export function updateStatement(schema, base, edits, guard) {
   /** @type {any[]} */ const params = [];
   const set = [...edits].map(([name, value]) => `${identifier(name)} = ${bind(value, params)}`).join(', ');
-  const where = `${isUnchanged(schema, base, params)} AND ${guard(params)}`;
+  const room = MAX_CARRIED - longBytes([...edits.values()]);
+  const where = `${isUnchanged(schema, base, room, params)} AND ${guard(params)}`;
   const sql = `UPDATE${orAbort(schema)} ${identifier(schema.name)} SET ${set} WHERE ${where} ${returningKey(schema)}`;
   return { sql, params };
 }
@@ -107,6 +135,6 @@ export function updateStatement(schema, base, edits, guard) {
 /** @type {(schema: Schema, base: Values, guard: Guard) => Statement} */
 export function deleteStatement(schema, base, guard) {
   /** @type {any[]} */ const params = [];
-  const where = `${isUnchanged(schema, base, params)} AND ${guard(params)}`;
+  const where = `${isUnchanged(schema, base, MAX_CARRIED, params)} AND ${guard(params)}`;
   return { sql: `DELETE FROM ${identifier(schema.name)} WHERE ${where}`, params };
 }

@@ -2,6 +2,7 @@
 
 import { toNumber } from '../json.js';
 import { t } from '../i18n.js';
+import { fromHex, toBase64, toHex } from './bytes.js';
 
 /**
  * @typedef {'null' | 'default' | 'number' | 'blob' | 'text' | 'crlf' | 'escaped' | 'bytes'} Kind A number is a REAL if
@@ -14,6 +15,7 @@ import { t } from '../i18n.js';
  * @property {Kind} kind
  * @property {string} text
  * @property {boolean} [shortened] whether the text is only the beginning of the value
+ * @property {number} [size] the number of bytes of the whole value, if it was shortened when it was read
  */
 
 /** @typedef {Map<string, Value>} Values values by the names of their columns */
@@ -26,7 +28,14 @@ const INTEGER = /^[+-]?\d+$/;
 const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 /** Matches the control characters other than tab and line feed. */
 const CONTROL = /[\0-\x08\x0b-\x1f]/;
-const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+/** The number of characters above which a value counts as long. */
+const LONG = 10_000;
+
+/** The number of bytes of a text or blob in a cell. */
+const CELL_BYTES = 120;
+/** A cell has only the size of a larger value, because SQLite reads all of a value to return a part of it. */
+const MAX_EXCERPTED = 256 << 10;
 
 /** Quotes the name of a table or column.
  *  @type {(name: string) => string} */
@@ -47,36 +56,65 @@ export function storageClass({ kind, text }) {
   return kind === 'null' || kind === 'blob' ? kind : 'text';
 }
 
-/**
- * Returns the expression that selects a column for `decode`. Integers and infinity travel as strings, and other reals
- * as numbers. Texts and blobs travel as bytes, after the first letter of their storage class.
- * @param {string} column
- * @param {number} [limit] the number of bytes to which texts and blobs are shortened
- */
-export function encoded(column, limit) {
+/** Selects integers and infinity as strings, other reals as numbers, and texts and blobs as the bytes of `content`,
+ *  after the first letter of their storage class.
+ *  @type {(quotedColumn: string, content: string) => string} */
+const tagged = (c, content) => `CASE typeof(${c}) WHEN 'null' THEN NULL WHEN 'integer' THEN ${c} || '' ` +
+  `WHEN 'real' THEN iif(abs(${c}) = 9e999, replace(${c}, 'Inf', '9e999'), ${c}) ` +
+  `ELSE CAST(substr(typeof(${c}), 1, 1) || ${content} AS BLOB) END`;
+
+/** Returns the expression that selects a column for `decode`.
+ *  @type {(column: string) => string} */
+export const encoded = column => tagged(identifier(column), identifier(column));
+
+/** Returns the expression that selects a column for `decodeCell`. A text or blob is its size, a colon and its start.
+ *  @param {string} column */
+export function encodedCell(column) {
   const c = identifier(column);
-  const bytes = limit ? `ifnull(substr(CAST(${c} AS BLOB), 1, ${limit + 1}), '')` : c;
-  return `CASE typeof(${c}) WHEN 'null' THEN NULL WHEN 'integer' THEN ${c} || '' ` +
-    `WHEN 'real' THEN iif(abs(${c}) = 9e999, replace(${c}, 'Inf', '9e999'), ${c}) ` +
-    `ELSE CAST(substr(typeof(${c}), 1, 1) || ${bytes} AS BLOB) END`;
+  const start = `iif(octet_length(${c}) BETWEEN 1 AND ${MAX_EXCERPTED}, substr(CAST(${c} AS BLOB), 1, ${CELL_BYTES}), '')`;
+  return tagged(c, `octet_length(${c}) || ':' || ${start}`);
 }
 
 /** Joins expressions into result columns, whose names make Object.values return them in order.
  *  @type {(expressions: string[]) => string} */
 export const resultColumns = expressions => expressions.map((sql, i) => `${sql} AS "${i}"`).join(', ');
 
-/** Decodes the result of an `encoded` expression with the same limit.
- *  @type {(result: any, limit?: number) => Value} */
-export function decode(result, limit = Infinity) {
+/** Decodes the result of an `encoded` expression.
+ *  @type {(result: any) => Value} */
+export function decode(result) {
   if (result === null) return NULL;
   if (typeof result === 'string') return { kind: 'number', text: result };
   if (!(result instanceof Uint8Array)) return { kind: 'number', text: `${toNumber(result)}`.replace(INTEGER, '$&.0') };
-  const bytes = result.subarray(1, limit + 1);
-  const shortened = result.length > limit + 1;
-  const isBlob = String.fromCharCode(result[0]) === 'b';
-  /** @type {Value} */ const value = isBlob ? { kind: 'blob', text: toHex(bytes) } : decodeText(bytes, shortened);
-  return shortened ? { ...value, shortened } : value;
+  return decodeBytes(result[0], result.subarray(1), result.length - 1);
 }
+
+/** Decodes the result of an `encodedCell` expression.
+ *  @type {(result: any) => Value} */
+export function decodeCell(result) {
+  if (!(result instanceof Uint8Array)) return decode(result);
+  const colon = result.indexOf(':'.charCodeAt(0));
+  const size = Number(String.fromCharCode(...result.subarray(1, colon)));
+  return decodeBytes(result[0], result.subarray(colon + 1), size);
+}
+
+/** Returns the cell that shows the result of an `encoded` expression.
+ *  @type {(result: any) => Value} */
+export function asCell(result) {
+  if (!(result instanceof Uint8Array)) return decode(result);
+  const size = result.length - 1;
+  return decodeBytes(result[0], result.subarray(1, size > MAX_EXCERPTED ? 1 : 1 + CELL_BYTES), size);
+}
+
+/** Decodes the first bytes of a text or blob that has `size` bytes.
+ *  @type {(letter: number, bytes: Uint8Array, size: number) => Value} */
+function decodeBytes(letter, bytes, size) {
+  const shortened = bytes.length < size;
+  const value = String.fromCharCode(letter) === 'b' ? blob(bytes) : decodeText(bytes, shortened);
+  return shortened ? { ...value, shortened, size } : value;
+}
+
+/** @type {(bytes: Uint8Array) => Value} */
+export const blob = bytes => ({ kind: 'blob', text: toHex(bytes) });
 
 /** @type {(bytes: Uint8Array, shortened: boolean) => Value} */
 function decodeText(bytes, shortened) {
@@ -99,17 +137,39 @@ function decodeText(bytes, shortened) {
  * throws if the text of the value is malformed.
  * @type {(value: Value, params: any[]) => string}
  */
-export function bind({ kind, text }, params) {
+export function bind(value, params) {
   const parameter = (/** @type {any} */ json) => `?${params.push(json)}`;
-  switch (kind) {
-    case 'number': return bindNumber(text.trim(), parameter);
-    case 'blob': return parameter(fromHex(text));
-    case 'bytes': return `+CAST(${parameter(fromHex(text))} AS TEXT)`;
-    case 'text': return parameter(text);
-    case 'crlf': return parameter(text.replaceAll('\n', '\r\n'));
-    case 'escaped': return parameter(fromJSON(text));
-    default: return 'NULL';
-  }
+  if (value.kind === 'null' || value.kind === 'default') return 'NULL';
+  if (value.kind === 'number') return bindNumber(value.text.trim(), parameter);
+  // A long text travels as bytes, because escapes could make it six times as long in JSON.
+  if (!isHex(value) && !isLong(value)) return parameter(textOf(value));
+  const bytes = bindBytes(bytesOf(value), params);
+  return value.kind === 'blob' ? bytes : `+CAST(${bytes} AS TEXT)`;
+}
+
+/** Like `bind`, for the bytes of a blob.
+ *  @type {(bytes: Uint8Array, params: any[]) => string} */
+export const bindBytes = (bytes, params) => `?${params.push({ blob: toBase64(bytes) })}`;
+
+/** @type {(value: Value) => boolean} */
+export const isHex = ({ kind }) => kind === 'blob' || kind === 'bytes';
+
+/** @type {(value: Value) => boolean} */
+export const isLong = ({ kind, text }) => kind !== 'number' && text.length > LONG;
+
+/** Returns the stored form of a text that is not in hexadecimal.
+ *  @param {Value} value */
+function textOf({ kind, text }) {
+  if (kind === 'crlf') return text.replaceAll('\n', '\r\n');
+  return kind === 'escaped' ? fromJSON(text) : text;
+}
+
+/** Returns the bytes of a text or blob. It throws if the text of the value is malformed.
+ *  @param {Value} value */
+export function bytesOf(value) {
+  const bytes = isHex(value) ? fromHex(value.text) : new TextEncoder().encode(textOf(value));
+  if (!bytes) throw new Error(t('Write two hexadecimal digits for each byte, such as 00ff.'));
+  return bytes;
 }
 
 /** @type {(text: string, parameter: (json: any) => string) => string} */
@@ -134,20 +194,7 @@ export const shorten = (value, length) =>
   (value.text.length > length ? { ...value, text: value.text.slice(0, length), shortened: true } : value);
 
 /** @type {(base64: string) => Value} */
-export const decodeBlob = base64 =>
-  ({ kind: 'blob', text: toHex(Uint8Array.from(atob(base64), char => char.charCodeAt(0))) });
-
-/** @type {(bytes: Uint8Array) => string} */
-const toHex = bytes => Array.from(bytes, byte => HEX[byte]).join('');
-
-/** @param {string} text */
-function fromHex(text) {
-  const digits = text.replace(/\s/g, '');
-  if (digits.length % 2 || /[^\da-f]/i.test(digits)) {
-    throw new Error(t('Write two hexadecimal digits for each byte, such as 00ff.'));
-  }
-  return { blob: btoa(digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)))) };
-}
+export const decodeBlob = base64 => blob(Uint8Array.from(atob(base64), char => char.charCodeAt(0)));
 
 /** @param {string} text */
 function fromJSON(text) {

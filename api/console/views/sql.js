@@ -9,7 +9,7 @@ import { session } from '../session.js';
 import { listTables } from '../tables/schema.js';
 import { tableEntry } from '../tables/structure.js';
 import { decodeBlob, display, identifier } from '../tables/value.js';
-import { t } from '../i18n.js';
+import { bytes, t } from '../i18n.js';
 import { Transaction } from '../transaction.js';
 
 /** @typedef {{columns: string[], rows: any[], more?: boolean, changed?: number}} Result each row is an array */
@@ -237,12 +237,18 @@ async function explain(statement, transaction) {
   }) };
 }
 
+/** The longest blob that a result shows whole, in characters of base64. */
+const MAX_BLOB = 16_384;
+
 /** Returns a value of a result as an SQL literal, but a text without quotes.
  *  @type {(value: any) => string} */
 function cellText(value) {
   if (value === null) return 'NULL';
   if (typeof value === 'string') return value;
-  return value.blob === undefined ? JSON.stringify(value) : display(decodeBlob(value.blob));
+  if (value.blob === undefined) return JSON.stringify(value);
+  if (value.blob.length <= MAX_BLOB) return display(decodeBlob(value.blob));
+  const start = display({ ...decodeBlob(value.blob.slice(0, 24)), shortened: true });
+  return `${start} (${bytes(atob(value.blob).length)})`;
 }
 
 /**
