@@ -37,8 +37,8 @@ var (
 	clientModuleTag = etag(clientModule)
 	// consolePolicy is the console's Content-Security-Policy. It allows no other host, and makes browsers
 	// refuse to turn strings into HTML or scripts. The index page extends it to allow connections to the
-	// other cluster members.
-	consolePolicy = []string{"default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'none'; " +
+	// other cluster members. The preview of a blob loads its image from a data URL.
+	consolePolicy = []string{"default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; form-action 'none'; " +
 		"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"}
 )
 

@@ -10,12 +10,12 @@ import (
 	"image/gif"
 	"image/jpeg"
 	"image/png"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
-	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // largest is the size of a value that leaves room for a few small columns in a row of 8 MiB.
@@ -23,7 +23,9 @@ const largest = 8<<20 - 64
 
 // TestConsoleFiles looks at blobs in the console, downloads and replaces them, and edits the largest rows.
 func TestConsoleFiles(t *testing.T) {
-	testenv.Long(t)
+	if !*tableEditor {
+		t.Skip("needs -table-editor")
+	}
 	t.Parallel()
 	c := harness.StartProcesses(t, 1, "--sqlite-enabled")
 	node := c.Nodes()[0]
@@ -31,13 +33,15 @@ func TestConsoleFiles(t *testing.T) {
 	p.DenyDownloads()
 	p.exec("CREATE TABLE files(id INTEGER PRIMARY KEY, title TEXT, body BLOB)")
 	p.previews()
+	p.hugePicture()
 	p.largestBlobs()
+	p.twoLargeBlobs()
 	p.largestTexts()
 	p.pageOfLargeRows()
 	p.check(c.Nodes())
 }
 
-// pictures returns an image of 48 by 32 pixels in several formats.
+// pictures returns a red image of 48 by 32 pixels in several formats.
 func pictures(t *testing.T) map[string][]byte {
 	picture := image.NewPaletted(image.Rect(0, 0, 48, 32), color.Palette{color.RGBA{R: 255, A: 255}})
 	var asPNG, asJPEG, asGIF bytes.Buffer
@@ -46,7 +50,15 @@ func pictures(t *testing.T) map[string][]byte {
 			t.Fatal(err)
 		}
 	}
-	return map[string][]byte{"png": asPNG.Bytes(), "jpg": asJPEG.Bytes(), "gif": asGIF.Bytes()}
+	files := map[string][]byte{"png": asPNG.Bytes(), "jpg": asJPEG.Bytes(), "gif": asGIF.Bytes()}
+	for _, extension := range []string{"webp", "avif"} { // Go has no encoders for these.
+		file, err := os.ReadFile("testdata/red." + extension)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[extension] = file
+	}
+	return files
 }
 
 // pad appends zeros to a file, and then the byte last, so that it has the given size.
@@ -127,6 +139,20 @@ func (p console) previews() {
 	}
 }
 
+// hugePicture checks that the console does not decode a small file whose pixels would take 324 MB.
+func (p console) hugePicture() {
+	p.T().Helper()
+	var file bytes.Buffer
+	if err := png.Encode(&file, image.NewPaletted(image.Rect(0, 0, 9000, 9000), color.Palette{color.Black})); err != nil {
+		p.T().Fatal(err)
+	}
+	p.storeFile(file.Bytes())
+	p.openTable("files")
+	p.openRow(1)
+	p.WaitForText(".file small", "PNG · 9000 × 9000")
+	p.Expect("document.querySelectorAll('.file canvas').length", "0")
+}
+
 // largestBlobs inserts, edits, replaces and deletes a row of 8 MiB, while a second user changes its last byte.
 func (p console) largestBlobs() {
 	p.T().Helper()
@@ -170,6 +196,19 @@ func (p console) largestBlobs() {
 	p.WaitForText(".editor .error", "so it was not deleted")
 	p.confirm("Delete", "Delete id 1?")
 	p.holds("SELECT count(*) FROM files", "0")
+}
+
+// twoLargeBlobs replaces the first of two blobs in a row. The write has no room for any old bytes of the second.
+func (p console) twoLargeBlobs() {
+	p.T().Helper()
+	const size = largest - 100_000
+	p.exec(fmt.Sprintf("CREATE TABLE pairs(a BLOB, b BLOB); INSERT INTO pairs VALUES (zeroblob(%d), randomblob(90000))", size))
+	p.openTable("pairs")
+	p.openRow(1)
+	p.chooseBlob(nil, size, 1)
+	p.WaitForText(".field.edited", "a")
+	p.save()
+	p.holds("SELECT hex(substr(a, -1)) || ' ' || length(b) FROM pairs", "01 90000")
 }
 
 // largestTexts saves a row whose text of 8 MiB would take 16 MiB in JSON.

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 )
 
-var tableEditor = flag.Bool("table-editor", false, "run the slow test of the console's table editor")
+var tableEditor = flag.Bool("table-editor", false, "run the slow tests of the console's table editor")
 
 // TestConsoleRows browses and edits SQL tables in the console, and kills the node of the page during a save.
 func TestConsoleRows(t *testing.T) {

@@ -118,7 +118,7 @@ export class Field {
     });
     this.element = h('div', { class: 'field' },
       h('div', {}, h('bdi', {}, name), h('small', {}, columnFacts(column)), ...links, this.#kind),
-      this.#text, this.#file.element, this.#revealer, this.#problem);
+      this.#text, this.#file.element, this.#problem);
     this.#set(value);
   }
 
@@ -159,6 +159,8 @@ export class Field {
     this.#text.wrap = isUnbroken(value) ? 'off' : 'soft';
     this.#revealer.hidden = isOnlyFile(value);
     this.#revealer.textContent = value.kind === 'blob' ? t('Show in hex') : t('Show the long value');
+    if (value.kind === 'blob') this.#file.buttons.append(this.#revealer);
+    else this.#text.after(this.#revealer);
     if (isShownAtOnce(value)) this.#reveal();
     this.#update();
   }

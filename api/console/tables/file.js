@@ -3,13 +3,16 @@
 import { download } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { bytes as formatSize, t } from '../i18n.js';
-import { toHex } from './bytes.js';
+import { toBase64, toHex } from './bytes.js';
 
 /** The largest value that a cluster stores. */
 const MAX_BYTES = 8 << 20;
 
 /** The longer side of a preview, in pixels. */
 const PREVIEW_SIDE = 800;
+
+/** A larger image gets no preview. Decoding takes four bytes for each pixel, even if the file is tiny. */
+const MAX_PIXELS = 64e6;
 
 /** The images that get a preview, by their first bytes in hexadecimal. None of these formats can hold a script. */
 const IMAGES = Object.entries({
@@ -24,18 +27,24 @@ const IMAGES = Object.entries({
  *  @type {(digits: string) => string | undefined} */
 export const imageExtension = digits => IMAGES.find(([, start]) => start.test(digits))?.[0];
 
-/** Draws an image on a canvas. Unlike an `img` element, that needs no URL, which a user could open as a page.
- *  @param {Uint8Array} bytes */
-async function draw(bytes) {
-  const image = await createImageBitmap(new Blob([bytes]));
+/** Reads the dimensions of an image, whose pixels are decoded only when it is drawn. It returns undefined if the image
+ *  is damaged. Unlike an object URL, a data URL does not have the origin of the console.
+ *  @type {(bytes: Uint8Array) => Promise<HTMLImageElement | undefined>} */
+const load = bytes => new Promise(resolve => {
+  const image = new Image();
+  image.onload = () => resolve(image);
+  image.onerror = () => resolve(undefined);
+  image.src = `data:application/octet-stream;base64,${toBase64(bytes)}`;
+});
+
+/** @param {HTMLImageElement} image */
+function draw(image) {
   const scale = Math.min(1, PREVIEW_SIDE / Math.max(image.width, image.height));
   const width = Math.ceil(image.width * scale);
   const height = Math.ceil(image.height * scale);
   const canvas = h('canvas', { width, height, role: 'img', 'aria-label': t('Preview') });
   canvas.getContext('2d')?.drawImage(image, 0, 0, width, height);
-  const dimensions = `${image.width} × ${image.height}`;
-  image.close();
-  return { canvas, dimensions };
+  return canvas;
 }
 
 /** The size and the preview of a blob, with the buttons that download and replace it. */
@@ -49,8 +58,8 @@ export class FilePanel {
   #picker = h('input', { type: 'file', hidden: true, onchange: () => this.#read() });
   #download = h('button', { type: 'button', onclick: () => this.#save() }, t('Download'));
   #choose = h('button', { type: 'button', onclick: () => this.#picker.click() }, t('Choose a file'));
-  element = h('section', { class: 'file' },
-    this.#preview, h('div', {}, this.#facts, this.#download, this.#choose, this.#picker));
+  buttons = h('div', {}, this.#download, this.#choose, this.#picker);
+  element = h('section', { class: 'file' }, this.#preview, this.#facts, this.buttons);
 
   /**
    * @param {string} name the name of a downloaded file, without its extension
@@ -74,10 +83,10 @@ export class FilePanel {
     show(this.#facts, bytes && formatSize(bytes.length));
     show(this.#preview);
     if (!bytes || !this.#extension) return;
-    const image = await draw(bytes).catch(() => undefined); // A damaged image is shown like any other blob.
+    const image = await load(bytes);
     if (!image || bytes !== this.#bytes) return;
-    this.#facts.append(` · ${this.#extension.toUpperCase()} · ${image.dimensions}`);
-    show(this.#preview, image.canvas);
+    this.#facts.append(` · ${this.#extension.toUpperCase()} · ${image.width} × ${image.height}`);
+    if (image.width * image.height <= MAX_PIXELS) show(this.#preview, draw(image));
   }
 
   #save() { download(`${this.#name}.${this.#extension ?? 'bin'}`, new Blob([this.#bytes ?? ''])); }

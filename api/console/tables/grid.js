@@ -9,6 +9,8 @@ import { display, isHex, shorten } from './value.js';
 
 /** The number of hexadecimal digits of a blob in a cell. A UUID fits. */
 const BLOB_DIGITS = 32;
+/** The number of digits of a longer blob, which leaves room for its size. */
+const START_DIGITS = 12;
 
 /** Displays a value with a sign for each line break.
  *  @type {(value: import('./value.js').Value) => string} */
@@ -25,7 +27,8 @@ function cell(value) {
   switch (value.kind) {
     case 'null': return h('code', { class: 'null' }, 'NULL');
     case 'number': return h('code', { class: 'numeral' }, value.text);
-    case 'blob': case 'bytes': return h('code', { class: 'keyword' }, display(shorten(value, BLOB_DIGITS)));
+    case 'blob': case 'bytes':
+      return h('code', { class: 'keyword' }, display(value.text.length > BLOB_DIGITS ? shorten(value, START_DIGITS) : value));
     default: return h('bdi', {}, oneLine(value));
   }
 }
