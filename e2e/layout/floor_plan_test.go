@@ -396,8 +396,8 @@ var testImports = map[string][]string{
 		"e2e/harness/wan", "fsm/record", "internal/task",
 	},
 	"e2e/web": {
-		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "e2e/harness/wan", "internal/ports",
-		"node/archive",
+		"api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/browser", "e2e/harness/sets",
+		"e2e/harness/wan", "internal/ports", "node/archive",
 	},
 	"fsm":            {"fsm/sqlite/syntax"},
 	"fsm/doc":        {"e2e/harness/corpus", "internal/resources"},
