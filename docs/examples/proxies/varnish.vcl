@@ -45,6 +45,10 @@ sub vcl_recv {
     }
 }
 
+sub vcl_backend_response {
+    set beresp.grace = 0s;              # otherwise a public file outlives its max_age
+}
+
 sub vcl_backend_error {
     if (bereq.retries < 3) {
         return (retry);
