@@ -332,7 +332,7 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/deploy": {"api/client/clienttest", "node"},
 	"cmd/kissvdb/mcp":    {"api", "api/client/clienttest", "node", "node/embedding/embeddingtest"},
 	"cmd/kissvdb/transfer": {
-		"api/client/clienttest", "internal/sqltext", "node", "node/archive", "node/offline",
+		"api", "api/client/clienttest", "internal/sqltext", "node", "node/archive", "node/offline",
 	},
 	"cmd/kissvdb/transfer/bulk":   {"cmd/kissvdb/transfer/formats"},
 	"cmd/kissvdb/transfer/folder": {"api/client/clienttest"},
