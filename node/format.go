@@ -316,14 +316,13 @@ func (f *formats) discover(ctx context.Context) {
 	}
 }
 
-// explain adds advice to the refusal of a write if a limit applies only because the log has an older format. It returns
-// other errors unchanged.
+// explain adds a limit that depends on the log's format to the refusal of a write. It returns other errors unchanged.
 func (f *formats) explain(err error) error {
 	refusal, ok := errors.AsType[*fault.Error](err)
-	if !ok || f.used() >= record.FormatLargeValues {
+	if !ok {
 		return err
 	}
-	return sqlite.AdviseUpgrade(refusal)
+	return sqlite.NameValueLimit(refusal, f.used() >= record.FormatLargeValues)
 }
 
 // checkJoiningFormat returns an error if the joining node that sent encodedInfo would not understand the

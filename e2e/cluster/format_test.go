@@ -252,7 +252,7 @@ func TestLargeValuesAwaitUpgrade(t *testing.T) {
 	_, err = first.Exec(t, insert)
 	c.Must(err)
 	_, err = first.Exec(t, "INSERT INTO t VALUES (randomblob(9000000))")
-	if err == nil || strings.Contains(err.Error(), advice) {
+	if err == nil || strings.Contains(err.Error(), advice) || !strings.Contains(err.Error(), "may have 8 MiB") {
 		t.Errorf("after the upgrade, a write of 9 MB has ended with %v", err)
 	}
 }

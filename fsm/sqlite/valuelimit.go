@@ -27,15 +27,18 @@ func (c *conn) limitValues(rules rules) (restore func()) {
 	return func() { c.unlessAbandoned(func() { c.db.Limit(sqlite3.LIMIT_LENGTH, MaxValueBytes) }) }
 }
 
-// AdviseUpgrade explains the refusal of a write that has run before record.FormatLargeValues. If a value or a row was too
-// large, it returns a copy of f that names the limits. It returns other faults unchanged.
-func AdviseUpgrade(f *fault.Error) *fault.Error {
+// NameValueLimit returns a copy of f that names the limit if a write was refused for a value or a row that is too large. It
+// returns other faults unchanged. isUpgraded says whether the log has reached record.FormatLargeValues.
+func NameValueLimit(f *fault.Error, isUpgraded bool) *fault.Error {
 	const tooBig = "string or blob too big"
 	if f.SQLiteCode != codeName(sqlite3.TOOBIG.ExtendedCode()) || !strings.HasSuffix(f.Message, tooBig) {
 		return f
 	}
-	advised := *f
-	advised.Message += fmt.Sprintf(": a value or a row may have %d MiB until all members are upgraded, and then %d MiB",
-		maxOldValueBytes>>20, MaxValueBytes>>20)
-	return &advised
+	limit := fmt.Sprintf("%d MiB", MaxValueBytes>>20)
+	if !isUpgraded {
+		limit = fmt.Sprintf("%d MiB until all members are upgraded, and then %s", maxOldValueBytes>>20, limit)
+	}
+	named := *f
+	named.Message += ": a value or a row may have " + limit
+	return &named
 }
