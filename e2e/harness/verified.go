@@ -50,7 +50,7 @@ func (c *Processes) Verify(backup string) {
 	c.WaitReady()
 	CompareNodes(c.t, nodes)
 	first := c.nodes[0]
-	first.Run("verify", "--endpoints", first.URL)
+	first.Run("verify", "--endpoints", first.URL, "--api-key", first.Key)
 	_, last, err := first.Set(RequestContext(c.t), "last", "write")
 	if err != nil {
 		c.t.Fatal(err)
