@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"iter"
-	"net/http"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -106,11 +105,11 @@ func (h *sqlHandlers) downloadFile(w *response, r *request) error {
 		w.Header()["Kiss-File"] = []string{"missing"} // A node without this route responds with 404 too.
 		return fault.New(fault.NotFound, "the query %s has found no file", call.Name)
 	}
-	w.coding = coding.None // The entity tag and the ranges refer to the stored bytes.
-	if r.Method != http.MethodHead {
-		if err := w.reserve(int64(len(f.body))); err != nil {
-			return err
-		}
+	w.coding = coding.None // No memory is needed for a compressor.
+	download := f.respond(r, w.requestID)
+	if err := w.reserve(int64(len(download.body))); err != nil {
+		return err
 	}
-	return f.send(w, r, h.policy)
+	download.send(w, h.policy)
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/budget"
 )
 
 // newFileFixture returns a server whose set "shop" stores the files of its users, and whose public set shows all of them.
@@ -309,4 +310,34 @@ func TestUploadEndsOnlyWithoutProgress(t *testing.T) {
 			t.Errorf("status %d", res.StatusCode)
 		}
 	})
+}
+
+func TestUnusualRangesOfFiles(t *testing.T) {
+	t.Parallel()
+	f, ann := newFileFixture(t, nil), fileUser(t, 7, access.Rate{})
+	f.do("POST", "/v1/file/add?name=a", "0123456789", ann)
+	f.do("POST", "/v1/file/add?name=empty", "", ann)
+	get := func(id, ranges string) answer {
+		return f.do("GET", "/v1/file/get?id="+id, "", ann.with("Range", ranges))
+	}
+	get("1", "Bytes=1-2").wantBytes(t, 206, "12")
+	get("1", "bytes=0-").wantBytes(t, 206, "0123456789")
+	get("1", "items=1-2").wantBytes(t, 200, "0123456789")
+	get("1", "bytes=0-0,2-2").wantBytes(t, 200, "0123456789")
+	get("2", "bytes=-5").wantBytes(t, 200, "")
+	nothing := get("1", "bytes=-0")
+	nothing.want(t, 416, "invalid_argument")
+	nothing.wantHeaders(t, headers{"Content-Range": "bytes */10"})
+}
+
+func TestDownloadNeedsMemoryOnlyForWhatItSends(t *testing.T) {
+	t.Parallel()
+	f := newFileFixture(t, func(c *Config) { c.BodyMemory, c.RequestTimeout = testBudget, 3*time.Second })
+	ann := fileUser(t, 7, access.Rate{})
+	f.runScript("INSERT INTO files (owner, body) VALUES (7, zeroblob(200000))")
+	f.occupy(budget.Downloads)
+	const path = "/v1/file/get?id=1"
+	f.do("GET", path, "", ann.with(ifNoneMatch, "*")).wantBytes(t, 304, "")
+	f.do("GET", path, "", ann.with("Range", "bytes=5-6")).wantBytes(t, 206, "\x00\x00")
+	f.do("GET", path, "", ann.with("Range", "bytes=200000-")).want(t, 416, "invalid_argument")
 }

@@ -2832,7 +2832,7 @@ paths:
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/MaxStale'
-        - {name: Range, in: header, description: 'The bytes to send, as in `bytes=0-1023`.', schema: {type: string}}
+        - {name: Range, in: header, description: 'The bytes to send, as in `bytes=0-1023`. With several ranges, the whole file is sent.', schema: {type: string}}
         - {name: If-Range, in: header, description: The `ETag` for which `Range` holds. Another file is sent whole., schema: {type: string}}
         - {name: If-None-Match, in: header, description: The `ETag` of the file that the client has., schema: {type: string}}
       responses:
