@@ -14,6 +14,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/budget"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // newFileFixture returns a server whose set "shop" stores the files of its users, and whose public set shows all of them.
@@ -340,4 +341,19 @@ func TestDownloadNeedsMemoryOnlyForWhatItSends(t *testing.T) {
 	f.do("GET", path, "", ann.with(ifNoneMatch, "*")).wantBytes(t, 304, "")
 	f.do("GET", path, "", ann.with("Range", "bytes=5-6")).wantBytes(t, 206, "\x00\x00")
 	f.do("GET", path, "", ann.with("Range", "bytes=200000-")).want(t, 416, "invalid_argument")
+}
+
+// TestSlowUploadsLeaveOtherWritesTheirMemory needs separate pools, because an upload may hold its memory for any time.
+func TestSlowUploadsLeaveOtherWritesTheirMemory(t *testing.T) {
+	t.Parallel()
+	f := newFileFixture(t, func(c *Config) { c.BodyMemory, c.StallTimeout = testBudget, time.Hour })
+	ann := fileUser(t, 7, access.Rate{})
+	head := "POST /v1/file/add?name=a HTTP/1.1\r\nHost: x\r\nContent-Length: 8000000\r\nAuthorization: " + ann["Authorization"]
+	f.stall(head + "\r\n\r\n" + strings.Repeat("x", 2_000_000))
+	isUploading := func() bool { return f.server.router.budget.Stats().Used >= 8_000_000 }
+	testenv.Until(t, isUploading)
+	f.runScript("INSERT INTO files (body) VALUES ('" + strings.Repeat("x", 500_000) + "')")
+	if !isUploading() {
+		t.Error("the write has waited for the end of the upload")
+	}
 }

@@ -218,7 +218,9 @@ func (rt *route) memoryKind() budget.Kind {
 		return budget.Downloads
 	case rt == nil || !rt.writes():
 		return budget.Reads
-	case rt.isFile || strings.HasPrefix(rt.pattern, "/v1/sql/"):
+	case rt.isFile:
+		return budget.Uploads
+	case strings.HasPrefix(rt.pattern, "/v1/sql/"):
 		return budget.SQLWrites
 	}
 	return budget.Writes

@@ -45,6 +45,7 @@ const (
 	Streams               // hold memory only while they write to the client, and only live queries wait for it
 	Cursors               // are like Streams, but cannot be resumed, and must not be ended to make room for them
 	Downloads             // are like Reads, but may take as long as their clients make progress
+	Uploads               // are like SQLWrites, but may take as long as their clients make progress
 	kinds
 )
 
