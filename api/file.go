@@ -107,7 +107,7 @@ func (h *sqlHandlers) downloadFile(w *response, r *request) error {
 	}
 	w.coding = coding.None // No memory is needed for a compressor.
 	download := f.respond(r, w.requestID)
-	if err := w.reserve(int64(len(download.body))); err != nil {
+	if err := w.reserveDownload(int64(len(download.body))); err != nil {
 		return err
 	}
 	download.send(w, h.policy)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"mime"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -356,4 +357,34 @@ func TestSlowUploadsLeaveOtherWritesTheirMemory(t *testing.T) {
 	if !isUploading() {
 		t.Error("the write has waited for the end of the upload")
 	}
+}
+
+func TestOneBearerCannotTakeAllMemoryForDownloads(t *testing.T) {
+	t.Parallel()
+	const size = 8_000_000
+	f := newFileFixture(t, func(c *Config) { c.BodyMemory, c.StallTimeout = 3*size, time.Hour })
+	f.runScript(fmt.Sprintf("INSERT INTO files (owner, body) VALUES (7, zeroblob(%d)), (8, zeroblob(%[1]d))", size))
+	ann, bob := fileUser(t, 7, access.Rate{Requests: 100}), fileUser(t, 8, access.Rate{Requests: 100})
+	// These clients read only the start of a response, so their downloads keep their memory.
+	began := make(chan net.Conn, 3)
+	download := func() {
+		c := f.stall("GET /v1/file/get?id=1 HTTP/1.1\r\nHost: x\r\nAuthorization: " + ann["Authorization"] + "\r\n\r\n")
+		go func() {
+			if _, err := c.Read(make([]byte, 1)); err == nil {
+				began <- c
+			}
+		}()
+	}
+	download()
+	first := <-began
+	download()
+	download()
+	second := <-began
+	f.do("GET", "/v1/file/get?id=2", "", bob).wantBytes(t, 200, string(make([]byte, size)))
+	if len(began) > 0 {
+		t.Fatal("one bearer's downloads hold the whole budget")
+	}
+	first.Close()
+	second.Close()
+	<-began
 }

@@ -49,3 +49,17 @@ func (m *meter) admitFile(r *request, rt *route) error {
 		}
 	}
 }
+
+// reserveDownload is like reserve for a download. A slow download keeps its memory for long, so a bearer with a rate gets
+// only one more large download once half of the pool is in use. That download is repeated with the bearer's turn for
+// large bodies, for which request.handle waits without the file.
+func (w *response) reserveDownload(size int64) error {
+	err := w.reserve(size)
+	isScarce := err != nil || w.transfer.Used() > w.transfer.Capacity()/2
+	if !isScarce || size <= largeBody || w.meter == nil || !w.repeatable {
+		return err
+	}
+	w.transfer.Release()
+	w.needsTurn = true
+	return errNoRoom
+}

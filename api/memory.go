@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/httpd"
 )
@@ -32,6 +33,11 @@ func (r *request) handle(w *response) error {
 	w.forget()
 	if w.meter != nil {
 		w.meter.EndScan() // The wait must neither hold the token's slot nor count as its scan time.
+	}
+	if w.needsTurn {
+		if err := w.meter.enter(access.LargeBodies, r.timeout); err != nil {
+			return err
+		}
 	}
 	if err := r.body.awaitMemory(r.Context(), w.needed, 0); err != nil {
 		return err

@@ -66,6 +66,8 @@ type response struct {
 	result   any // the result that replyChunked is sending
 	// repeatable is true if the handler has no effect, so that it can drop its result and be called again.
 	repeatable bool
+	// needsTurn is true if the handler may be repeated only with its bearer's turn in access.LargeBodies.
+	needsTurn bool
 	// These are sizes in the memory budget: of the request's body, of the body together with the result, and of
 	// the last write.
 	bodyBytes, needed, buffered int64

@@ -80,6 +80,9 @@ func (t *Transfer) SetKind(kind Kind) bool {
 // Capacity returns the memory that all transfers of this kind may use at present.
 func (t *Transfer) Capacity() int64 { return t.pool.budget.capacity(t.pool.kind) }
 
+// Used returns the memory that all transfers of this kind use at present.
+func (t *Transfer) Used() int64 { return t.pool.queue.Stats().Used }
+
 // UsedUp reports whether the memory for this kind was used up a moment ago, while transfers waited for their clients.
 func (t *Transfer) UsedUp() bool { return t.pool.usedUp.Load() }
 
