@@ -1,10 +1,12 @@
 package api
 
 import (
+	"encoding/base64"
 	"reflect"
 	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // measured is a part of a result that keeps its data in unexported fields.
@@ -66,6 +68,30 @@ func (r *sqlRows) footprint() (n int64) {
 		for i := range row {
 			n += int64(cap(row[i].Bytes))
 		}
+	}
+	return n
+}
+
+// reserve charges w for large rows before they are encoded. A row is encoded as a whole, and escapes can make it six times
+// as large, so it would be too late to look for room afterwards.
+func (r *sqlRows) reserve(w *response) error {
+	const encodedCopies = 2 // in the buffers of the encoder and of the response
+	held := r.footprint()
+	if held <= largeBody {
+		return nil
+	}
+	largest := 0
+	for _, row := range r.result.Rows {
+		largest = max(largest, encodedSize(row))
+	}
+	return w.reserve(held + encodedCopies*int64(largest))
+}
+
+// encodedSize estimates the size of the texts and blobs of a row in JSON.
+func encodedSize(row []record.SQLValue) int {
+	n := sqlite.EscapeBytes(row)
+	for i := range row {
+		n += base64.StdEncoding.EncodedLen(len(row[i].Bytes))
 	}
 	return n
 }

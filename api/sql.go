@@ -61,6 +61,9 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 		return h.sendRows(w, r, offset, &res, body.rowFormat)
 	}
 	rows := &sqlRows{&res, body.rowFormat}
+	if err := rows.reserve(w); err != nil {
+		return err
+	}
 	if body.Arrays {
 		return w.replyChunked(offset, &resultSet{newColumnInfo(res.Columns, res.Types), rows})
 	}

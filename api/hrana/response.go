@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -115,7 +116,11 @@ func (r *result) Row(values []record.SQLValue) (full bool) {
 	if !r.wantRows {
 		return false
 	}
-	row := append(make([]byte, 0, 40*len(values)), '[')
+	size := 40*len(values) + sqlite.EscapeBytes(values)
+	for i := range values {
+		size += base64.RawStdEncoding.EncodedLen(len(values[i].Bytes))
+	}
+	row := append(make([]byte, 0, size), '[')
 	for i := range values {
 		if i > 0 {
 			row = append(row, ',')

@@ -3,6 +3,7 @@ package limits
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -63,4 +64,27 @@ func TestQueryMemory(t *testing.T) {
 	}
 	queries.Wait()
 	checkPeak(p, limit)
+
+	// In JSON, a text of control characters is six times as large.
+	if _, err := p.Exec(t, "INSERT INTO files VALUES (printf('%.*c', 8388000, char(1)))"); err != nil {
+		t.Fatal(err)
+	}
+	for _, accept := range []string{"application/json", "application/x-ndjson"} {
+		p.Header = http.Header{"Accept": {accept}}
+		for range 24 {
+			queries.Go(func() {
+				resp, err := p.RoundTrip(ctx, http.MethodPost, "/v1/sql/query", map[string]any{"sql": "SELECT body FROM files WHERE rowid = 3"})
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				defer resp.Body.Close()
+				if n, err := io.Copy(io.Discard, resp.Body); err != nil || n < 6*8388000 {
+					t.Errorf("%s: status %d with %d bytes: %v", accept, resp.StatusCode, n, err)
+				}
+			})
+		}
+		queries.Wait()
+		checkPeak(p, limit)
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -76,6 +78,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) (err error) {
 	defer c.unlessAbandoned(c.host.StopMeter)
 	row := make([]record.SQLValue, len(columns))
 	var content []byte
+	var escapes int // the memory that has been counted for the escapes of a row
 	startPages := r.readers.usage.WALPages()
 	for {
 		left.renew()
@@ -85,6 +88,12 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) (err error) {
 		}
 		if content, err = c.readRow(s, row, content); err != nil {
 			return err
+		}
+		if grown := EscapeBytes(row) - escapes; grown > 0 && c.mayCollect != nil {
+			if !c.mayCollect(grown) {
+				return sqlite3.INTERRUPT
+			}
+			escapes += grown
 		}
 		if c.host.Meter.Steps > left.steps {
 			return errSteps // A function call was skipped at the step limit, so the row may be wrong.
