@@ -46,8 +46,20 @@ func TestImportFolderNotesFilesThatAreGone(t *testing.T) {
 func TestImportFolderNotesOtherFiles(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
-	dir := writeTexts(t, "acme", "a.md", "b.mdx", "c/d.MDX", "c/e.markdown", "LICENSE", ".hidden.rst", ".git/config")
-	importTexts(t, port, dir, exitOK, "note: skipped 4 files without the extension .md or .txt: LICENSE, b.mdx, c/d.MDX, ...\n")
+	dir := writeTexts(t, "acme", "a.md", "b.adoc", "c/d.PNG", "c/e.png", "LICENSE", ".hidden.rst", ".git/config")
+	importTexts(t, port, dir, exitOK, "note: skipped 4 files of other types: 2 .png, 1 without an extension, 1 .adoc\n")
+}
+
+func TestImportFolderExcludes(t *testing.T) {
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error")
+	dir := writeTexts(t, "acme", "a.md", "b,c.png", "d/e.png")
+	importTexts(t, port, dir, exitOK, "", "--exclude", "b,c.png", "--exclude", "d/")
+	importTexts(t, port, dir, exitUsage,
+		"kissvdb: --exclude: \"[d\" is not a valid pattern; write [[] for a plain [\n", "--exclude", "[d")
+	file := filepath.Join(dir, "a.md")
+	importTexts(t, port, file, exitUsage,
+		"kissvdb: --source, --prune, --exclude: are for a folder, which "+file+" is not\n", "--exclude", "d")
 }
 
 func TestImportOfOneTextNamesItsFolder(t *testing.T) {

@@ -63,6 +63,8 @@ type Import struct {
 	Encoding string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252. In a folder, of the files that are not Unicode."`
 	Source   string `placeholder:"NAME" help:"Value of the field source in the documents of a folder. Without it, the name of the folder."`
 	Prune    bool   `help:"Delete the documents of the source whose files are gone from the folder."`
+
+	Exclude []string `placeholder:"PATTERN" sep:"none" help:"Skip this name at any depth of a folder, or this path relative to it, and keep its documents. It may contain * and **. Can be repeated."`
 }
 
 // FileFlags holds the flags of an import that do not apply to a folder.
@@ -94,11 +96,11 @@ func (*Import) Help() string {
 	return "Asks the node on this machine. Existing data with the same ids is replaced, but not rows of SQL tables. " +
 		"The options are needed only if the file does not tell by itself. " +
 		"Rows that are rejected are reported with their line, the others are written, and the exit code is 1.\n\n" +
-		"Each .md and .txt file below a folder becomes a document with the fields text, title and source, " +
+		"Each .md, .mdx, .markdown, .rst and .txt file below a folder becomes a document with the fields text, title and source, " +
 		"and with its relative path as the id. Hidden names, links and unchanged files are skipped. " +
 		"Documents of another source are never changed. Examples:\n\n" +
 		"  kissvdb import doc/books books.csv\n" +
-		"  kissvdb import doc/texts ./handbook --prune"
+		"  kissvdb import doc/texts ./handbook --prune --exclude node_modules"
 }
 
 // Run imports the file or the folder, and prints a summary.
@@ -107,18 +109,18 @@ func (c *Import) Run(ctx context.Context, p *Program) error {
 	switch {
 	case c.File != "-" && err == nil && info.IsDir():
 		return c.importFolder(ctx, p)
-	case c.Source == "" && !c.Prune:
+	case c.Source == "" && !c.Prune && len(c.Exclude) == 0:
 		return c.importFile(ctx, p)
 	case c.File != "-" && err != nil:
 		return err
 	}
-	return usage.Invalidf("--source, --prune", "are for a folder, which %s is not", c.File)
+	return usage.Invalidf("--source, --prune, --exclude", "are for a folder, which %s is not", c.File)
 }
 
 // importFolder fails if any file was not stored.
 func (c *Import) importFolder(ctx context.Context, p *Program) error {
 	if c.FileFlags != (FileFlags{}) && strings.HasPrefix(c.Into, "doc/") {
-		return usage.Invalid(string(c.File), "is a folder, which takes --source, --prune and --encoding, but no flags for files")
+		return usage.Invalid(string(c.File), "is a folder, which takes --source, --prune, --exclude and --encoding, but no flags for files")
 	}
 	node, err := c.newClient(transferRetryTimeout)
 	if err != nil {
@@ -127,7 +129,7 @@ func (c *Import) importFolder(ctx context.Context, p *Program) error {
 	defer node.Close()
 	done, err := (&folder.Import{
 		Client: node, Into: c.Into, Folder: string(c.File), Source: c.Source, Encoding: c.Encoding, Prune: c.Prune,
-		Report: p.Stderr, Bar: ifTerminal(p.Stderr),
+		Exclude: c.Exclude, Report: p.Stderr, Bar: ifTerminal(p.Stderr),
 	}).Run(ctx)
 	if done == (folder.Result{}) {
 		return err

@@ -1,7 +1,11 @@
-// Package folder keeps a collection of documents in step with a folder of Markdown and text files.
+// Package folder keeps a collection of documents in step with a folder of texts.
 //
-//	folder.go, folderwrite.go  the import; writing and deleting its documents
-//	textfile.go, title.go      finding and decoding the files; their titles
+//	folder.go, folderwrite.go    the import; writing and deleting its documents
+//	listing.go, exclude.go       finding the files; the patterns that exclude some
+//	textfile.go                  decoding a file
+//	title.go, frontmatter.go     choosing its title; the title in YAML, TOML or JSON
+//	markdown.go, hiddenblock.go  the first heading of Markdown; the comments and code that have none
+//	rst.go                       the first heading of reStructuredText and of plain text
 package folder
 
 import (
@@ -24,7 +28,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/usage"
 )
 
-// An Import stores each Markdown and text file below a folder as a document, whose id is the file's relative
+// An Import stores each text file below a folder as a document, whose id is the file's relative
 // path. It changes only the documents of its source.
 type Import struct {
 	Client   *client.Client
@@ -33,6 +37,8 @@ type Import struct {
 	Source   string // the value of the documents' field source; empty means the name of the folder
 	Encoding string // the encoding of the files that are not Unicode; if it is empty, they are rejected
 	Prune    bool   // whether to delete the documents of the source whose files are gone
+	// Exclude has the patterns of the files and subfolders to skip. Their documents are not pruned.
+	Exclude []string
 
 	Report io.Writer // receives notes, and a line for each deleted document and each failure
 	Bar    io.Writer // the terminal for the progress bar, or nil for no bar
@@ -54,6 +60,7 @@ type importer struct {
 	collection string
 	source     string
 	charset    encoding.Encoding
+	excluded   exclusions
 	notes      io.Writer
 	bar        *bulk.Bar
 	unreadable bool // whether a file or a subfolder could not be read
@@ -71,21 +78,25 @@ func (f *Import) Run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	files, others, err := listTextFiles(f.Folder, im.failToRead)
+	found, err := listFolder(f.Folder, im.excluded, im.failToRead)
 	if err != nil {
 		return Result{}, err
 	}
-	if len(files) == 0 {
-		return im.Result, fmt.Errorf("found no .md or .txt file in %s, so nothing was changed; "+
-			"hidden names and links are skipped", f.Folder)
+	if err := im.excluded.checkUnused(f.Folder); err != nil {
+		return Result{}, err
 	}
-	im.noteSkipped(others)
-	if err := im.storeAll(ctx, files); err != nil {
+	found.noteSkipped(im.notes)
+	if len(found.files) == 0 {
+		return im.Result, fmt.Errorf("found no .md, .mdx, .markdown, .rst or .txt file in %s, so nothing was changed; "+
+			"hidden names, links and what is excluded are skipped", f.Folder)
+	}
+	if err := im.storeAll(ctx, found.files); err != nil {
 		return im.Result, err
 	}
-	for _, file := range files {
+	for _, file := range found.files {
 		delete(revisions, file.id)
 	}
+	im.keepUnlisted(revisions, found)
 	if !f.Prune {
 		im.noteGone(revisions)
 	} else if len(revisions) > 0 && im.unreadable {
@@ -110,6 +121,9 @@ func (f *Import) newImporter() (im *importer, err error) {
 		if im.charset, err = formats.FindEncoding(f.Encoding); err != nil {
 			return nil, err
 		}
+	}
+	if im.excluded, err = parseExclusions(f.Exclude); err != nil {
+		return nil, err
 	}
 	im.source, err = f.chooseSource()
 	return im, err
@@ -161,18 +175,20 @@ func (im *importer) storeAll(ctx context.Context, files []textFile) error {
 	return nil
 }
 
-// noteSkipped reports the files that are left out because of their names.
-func (im *importer) noteSkipped(paths []string) {
-	const shown = 3
-	if len(paths) == 0 {
-		return
+// keepUnlisted removes from revisions the documents whose files may exist although they were not listed, and
+// reports them.
+func (im *importer) keepUnlisted(revisions map[string]uint64, found *listing) {
+	var kept []string
+	for id := range revisions {
+		if found.hides(id) {
+			kept = append(kept, id)
+			delete(revisions, id)
+		}
 	}
-	examples := strings.Join(paths[:min(len(paths), shown)], ", ")
-	if len(paths) > shown {
-		examples += ", ..."
+	if len(kept) > 0 {
+		fmt.Fprintf(im.notes, "note: kept %s of files that are excluded or behind a link, such as %s; "+
+			"--prune does not delete such documents\n", results.Count(len(kept), "document"), results.Printable(slices.Min(kept)))
 	}
-	fmt.Fprintf(im.notes, "note: skipped %s without the extension .md or .txt: %s\n",
-		results.Count(len(paths), "file"), results.Printable(examples))
 }
 
 // noteGone reports the documents that stay although their files are gone. If a part of the folder could not be read,

@@ -92,7 +92,7 @@ func TestFolder(t *testing.T) {
 	f.expect(Result{Written: 2})
 	f.expectDocuments(map[string]string{
 		"guides/pumps.MD":  `{"title":"Pumps","source":"manual","text":"# Pumps\nRinse."}`,
-		"old.md/empty.Txt": `{"title":"empty.Txt","source":"manual","text":""}`,
+		"old.md/empty.Txt": `{"title":"empty","source":"manual","text":""}`,
 	})
 
 	offset := f.Client.Offset()
@@ -119,6 +119,59 @@ func TestFolder(t *testing.T) {
 	})
 }
 
+func TestFolderStoresAllKindsOfTexts(t *testing.T) {
+	t.Parallel()
+	f := newTextFolder(t, start(t))
+	for _, id := range []string{"a.mdx", "b.MARKDOWN", "c.rst"} {
+		f.write(id, "A\n=")
+	}
+	f.expect(Result{Written: 3})
+	f.must(os.Remove(f.path("a.mdx")))
+	f.Prune = true
+	f.expect(Result{Unchanged: 2, Deleted: 1})
+	const document = `{"title":"A","source":"manual","text":"A\n="}`
+	f.expectDocuments(map[string]string{"b.MARKDOWN": document, "c.rst": document})
+}
+
+func TestFolderKeepsWhatIsExcluded(t *testing.T) {
+	t.Parallel()
+	f := newTextFolder(t, start(t))
+	for _, id := range []string{"a.md", "gone.md", "drafts/a.md", "drafts/gone.md", "b/drafts/a.md", "b/notes.md"} {
+		f.write(id, "A")
+	}
+	f.expect(Result{Written: 6})
+	f.must(os.Remove(f.path("gone.md")))
+	f.must(os.Remove(f.path("drafts/gone.md")))
+	f.write("b/notes.md", "B")
+	f.write("b/node_modules/c/binary.md", "\x00")
+	f.Prune, f.Exclude = true, []string{"node_modules", "./drafts/", "notes.md", "manual/b"}
+	f.expect(Result{Unchanged: 2, Deleted: 1}, "\ngone.md: deleted", `--exclude "manual/b" matches nothing`,
+		"kept 3 documents of files that are excluded or behind a link, such as b/notes.md")
+	f.Exclude = []string{f.path("drafts")}
+	f.expect(Result{}, `write "./drafts" instead`)
+	f.Exclude = []string{"*"}
+	f.expect(Result{}, "nothing was changed")
+}
+
+func TestFolderKeepsWhatIsBehindLinks(t *testing.T) {
+	t.Parallel()
+	f := newTextFolder(t, start(t))
+	for _, id := range []string{"a.md", "b.md", "guides/deep/a.md", "guides-old/a.md", "unmounted/a.md"} {
+		f.write(id, "A")
+	}
+	f.expect(Result{Written: 5})
+	elsewhere := t.TempDir()
+	for _, id := range []string{"b.md", "guides", "unmounted"} {
+		f.must(os.Rename(f.path(id), filepath.Join(elsewhere, id)))
+		f.must(os.Symlink(filepath.Join(elsewhere, id), f.path(id)))
+	}
+	f.must(os.RemoveAll(filepath.Join(elsewhere, "unmounted")))
+	f.must(os.RemoveAll(f.path("guides-old")))
+	f.Prune = true
+	f.expect(Result{Unchanged: 1, Deleted: 1}, "guides-old/a.md: deleted", "kept 3 documents",
+		"skipped the link b.md\n", "skipped the link guides\n", "skipped the link unmounted\n")
+}
+
 func TestFolderThatIsALink(t *testing.T) {
 	t.Parallel()
 	f := newTextFolder(t, start(t))
@@ -127,7 +180,7 @@ func TestFolderThatIsALink(t *testing.T) {
 	f.must(os.Symlink(f.Folder, link))
 	f.Folder = link
 	f.expect(Result{Written: 1})
-	f.expectDocuments(map[string]string{"a.md": `{"title":"a.md","source":".current","text":"A"}`})
+	f.expectDocuments(map[string]string{"a.md": `{"title":"a","source":".current","text":"A"}`})
 }
 
 func TestFolderRejectsFiles(t *testing.T) {
@@ -151,7 +204,7 @@ func TestFolderRejectsFiles(t *testing.T) {
 		"list.md: the id is in use by a document without a source",
 		"large.md: body too large", long+": ", "MAX_ID_LEN", "huge.md: the file has more than 64 MiB")
 	f.expectDocuments(map[string]string{
-		"a.md": `{"title":"a.md","source":"manual","text":"text"}`, "z.md": `{"title":"z.md","source":"manual","text":"text"}`,
+		"a.md": `{"title":"a","source":"manual","text":"text"}`, "z.md": `{"title":"z","source":"manual","text":"text"}`,
 		"foreign.md": `{"source":"other"}`, "plain.md": `{"text":"text"}`, "list.md": `[1]`, "large.md": `{"source":"manual"}`,
 	})
 }
@@ -162,7 +215,7 @@ func TestFolderIsNotPrunedInDoubt(t *testing.T) {
 	f.Prune = true
 	f.put("gone.md", map[string]any{"source": "manual"})
 	f.write("picture.png", "")
-	f.expect(Result{}, "found no .md or .txt file")
+	f.expect(Result{}, "found no .md, .mdx, .markdown, .rst or .txt file")
 	f.write("a.md", "A")
 	f.write("b.md", "A\xf1o")
 	f.expect(Result{Written: 1, Failed: 1}, "b.md: the text is not UTF-8", "--prune has deleted nothing")
@@ -224,8 +277,8 @@ func TestFolderBesideOtherWriters(t *testing.T) {
 	f.expect(Result{Written: 2, Failed: 3}, "moved.md: the id is in use", "taken.md: the id is in use",
 		"kept.md: the document was not deleted: it has changed")
 	f.expectDocuments(map[string]string{
-		"edited.md":  `{"source":"manual","stars":5,"title":"edited.md","text":"A"}`,
-		"removed.md": `{"title":"removed.md","source":"manual","text":"A"}`,
+		"edited.md":  `{"source":"manual","stars":5,"title":"edited","text":"A"}`,
+		"removed.md": `{"title":"removed","source":"manual","text":"A"}`,
 		"moved.md":   `{"source":"other"}`, "taken.md": `{"source":"other"}`, "kept.md": `{"source":"other"}`,
 	})
 }

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -25,38 +23,10 @@ var (
 	errNotText      = errors.New("the file is not text")
 )
 
-// A textFile is a Markdown or text file below a folder.
+// A textFile is a file of text below a folder.
 type textFile struct {
 	id   string // the path relative to the folder, with slashes
 	path string
-}
-
-// listTextFiles returns the regular .md and .txt files below folder, and the relative paths of the other regular
-// files. It skips hidden names and links, although folder itself may be either. It passes the subfolders that cannot
-// be read to unreadable.
-func listTextFiles(folder string, unreadable func(id string, err error)) (files []textFile, others []string, err error) {
-	root, err := filepath.EvalSymlinks(folder)
-	if err != nil {
-		return nil, nil, err
-	}
-	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
-		if name == root {
-			return err
-		}
-		relative, _ := filepath.Rel(root, name) // This cannot fail, because name is below root.
-		switch id := filepath.ToSlash(relative); {
-		case err != nil:
-			unreadable(id, err)
-		case entry.IsDir() && strings.HasPrefix(entry.Name(), "."):
-			return fs.SkipDir
-		case entry.Type().IsRegular() && formats.IsTextFileID(id):
-			files = append(files, textFile{id, name})
-		case entry.Type().IsRegular() && !strings.HasPrefix(entry.Name(), "."):
-			others = append(others, id)
-		}
-		return nil
-	})
-	return files, others, err
 }
 
 // read returns the text of the file, as decodeText does.

@@ -22,6 +22,7 @@ package formats
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
@@ -126,9 +127,12 @@ func checkFormat(f Format, kind Kind) error {
 	return nil
 }
 
+// textExtensions has the extensions of the files that the import of a folder stores.
+var textExtensions = []string{".md", ".mdx", ".markdown", ".rst", ".txt"}
+
 // IsTextFileID reports whether the import of a folder stores the file with this relative path: it has the
-// extension .md or .txt, and no part of it is hidden.
+// extension of a text, and no part of it is hidden.
 func IsTextFileID(id string) bool {
 	extension := strings.ToLower(filepath.Ext(id))
-	return (extension == ".md" || extension == ".txt") && !strings.Contains("/"+id, "/.")
+	return slices.Contains(textExtensions, extension) && !strings.Contains("/"+id, "/.")
 }
