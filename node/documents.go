@@ -127,25 +127,17 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 	if err != nil {
 		return Found{}, err
 	}
-	defer func() { turn.End() }()
-	var (
-		reader *doc.Reader
-		offset uint64
-		built  <-chan struct{}
-	)
-	prepare := func(v *fsm.View) {
-		reader, offset = v.Docs.Reader(collection, v.Offset, clock.now(v)).Within(r.Scope), v.Offset
-		built = v.Docs.Prepare(reader, q.Filter, q.Sort)
-	}
-	err = d.n.view(ctx, prepare)
+	defer turn.End()
+	reader, offset, built, err := d.orderedReader(turn, collection, q, r, clock)
 	if err == nil && built != nil {
 		// Wait for the index that is being built, because scanning now would only delay the build.
 		turn.End()
 		awaitIndex(ctx, built)
-		if turn, err = d.n.awaitTurn(ctx, r.scoped(kind), r.Meter); err != nil {
+		if turn, err = d.n.awaitScanTurn(ctx, r.scoped(kind), r.Meter); err != nil {
 			return Found{}, err
 		}
-		err = d.n.view(ctx, prepare)
+		defer turn.End()
+		reader, offset, _, err = d.orderedReader(turn, collection, q, r, clock)
 	}
 	if err != nil {
 		return Found{}, err
@@ -155,9 +147,32 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 		found.Count, err = reader.Count(turn, q.Filter)
 	}
 	if err != nil {
-		return Found{}, scanFault(err).At(offset)
+		return Found{}, scanFault(explainEnd(turn, err)).At(offset)
 	}
 	return found, nil
+}
+
+// orderedReader returns a reader within the scope of r, which uses an ordered index for q if there is any. built, if not nil,
+// is closed when such an index is complete.
+func (d *Docs) orderedReader(
+	turn scanTurn, collection string, q *doc.Query, r Read, clock readClock,
+) (reader *doc.Reader, offset uint64, built <-chan struct{}, err error) {
+	// The index is chosen within the view, and depends on the scope. A gate gives the scope only after the view, so an
+	// earlier run predicts it. That run also keeps refused readers from having indexes built.
+	predicted := r.Scope
+	if r.Gate != nil {
+		if predicted, err = d.n.scopedView(turn, r, func(*fsm.View) {}); err != nil {
+			return nil, 0, nil, err
+		}
+	}
+	scope, err := d.n.scopedView(turn, r, func(v *fsm.View) {
+		reader, offset = v.Docs.Reader(collection, v.Offset, clock.now(v)).Within(predicted), v.Offset
+		built = v.Docs.Prepare(reader, q.Filter, q.Sort)
+	})
+	if err == nil && r.Gate != nil && scope.ID != predicted.ID {
+		return reader.Within(scope), offset, nil, nil
+	}
+	return reader, offset, built, err
 }
 
 // Search ranks the documents of a collection, and returns the offset at which it read them. It
@@ -172,15 +187,15 @@ func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r R
 		reader *doc.Reader
 		offset uint64
 	)
-	err = d.n.view(ctx, func(v *fsm.View) {
-		reader, offset = v.Docs.Reader(collection, v.Offset, clock.now(v)).Within(r.Scope), v.Offset
+	scope, err := d.n.scopedView(turn, r, func(v *fsm.View) {
+		reader, offset = v.Docs.Reader(collection, v.Offset, clock.now(v)), v.Offset
 	})
 	if err != nil {
 		return nil, 0, err
 	}
-	results, err := reader.Search(turn, q)
+	results, err := reader.Within(scope).Search(turn, q)
 	if err != nil {
-		return nil, offset, scanFault(err).At(offset)
+		return nil, offset, scanFault(explainEnd(turn, err)).At(offset)
 	}
 	return results, offset, nil
 }

@@ -31,6 +31,9 @@ type Read struct {
 
 	// Scope limits which documents and vectors are visible to the reader.
 	Scope *filter.Scope
+	// Gate, if not nil, replaces Scope in the reads of single keys and documents, in Find and Search of Docs, and in
+	// questions.
+	Gate Gate
 	// Meter is optional. The read calls its BeginScan, and the caller must call EndScan.
 	Meter Meter
 	// Continues marks a read that continues an earlier read of the same request. It never hides items by a stale
@@ -41,8 +44,13 @@ type Read struct {
 	Observed *Observed
 }
 
-// scoped returns the kind of a read within r.Scope, whose filter can change the cost.
-func (r Read) scoped(kind admission.Kind) admission.Kind { return kind.WithFlag(r.Scope != nil) }
+// scoped returns the kind of a read within the scope of r, whose filter and gate can change the cost.
+func (r Read) scoped(kind admission.Kind) admission.Kind {
+	if r.Gate != nil {
+		return kind.With(r.Gate.Name())
+	}
+	return kind.WithFlag(r.Scope != nil)
+}
 
 // Observed is what a read has found out about its node just before it looked at the data.
 type Observed struct {
@@ -78,11 +86,14 @@ func (n *Node) beginRead(ctx context.Context, r Read) (readClock, error) {
 
 // beginSearch is like beginRead for a read that searches the data. It waits for the read's turn after all other
 // waits. The search must use the turn as its context, and must end it.
-func (n *Node) beginSearch(ctx context.Context, kind admission.Kind, r Read) (*admission.Turn, readClock, error) {
+func (n *Node) beginSearch(ctx context.Context, kind admission.Kind, r Read) (scanTurn, readClock, error) {
+	if r.Gate != nil {
+		n.SQL.queries().YieldQuery(ctx)
+	}
 	if err := n.awaitReadable(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	turn, err := n.awaitTurn(ctx, r.scoped(kind), r.Meter)
+	turn, err := n.awaitScanTurn(ctx, r.scoped(kind), r.Meter)
 	if err != nil {
 		return nil, 0, err
 	}

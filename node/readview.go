@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
@@ -18,7 +19,16 @@ func (n *Node) ReadView(ctx context.Context, r Read, fn func(v *fsm.View, now in
 	return n.view(ctx, func(v *fsm.View) { fn(v, clock.now(v)) })
 }
 
-// Scan runs fn, an expensive read that uses ReadView, when it has its turn among the other searches. fn must check its
+// ScanView is like LookUp within the function that Scan runs, whose context ctx must be.
+func (n *Node) ScanView(ctx context.Context, r Read, fn func(v *fsm.View, now int64)) (*filter.Scope, error) {
+	clock, err := n.beginRead(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return n.scopedView(ctx, r, func(v *fsm.View) { fn(v, clock.now(v)) })
+}
+
+// Scan runs fn, an expensive read that uses ScanView, when it has its turn among the other searches. fn must check its
 // context regularly. Reads are expected to cost the same if they have the same name and run similar queries.
 func (n *Node) Scan(
 	ctx context.Context, name string, r Read, fn func(context.Context) error, queries ...*vector.Query,
@@ -29,7 +39,7 @@ func (n *Node) Scan(
 	}
 	defer turn.End()
 	if err := fn(turn); err != nil {
-		return n.searchFault(err)
+		return n.searchFault(explainEnd(turn, err))
 	}
 	return nil
 }

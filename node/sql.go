@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -107,9 +106,8 @@ type Rows struct {
 	s      *SQL
 	turn   *admission.Turn
 	reader *sqlite.Reader
-	// leaveCrowd is the result of joinCrowd, and began is when the query got its turn.
-	leaveCrowd func(ran time.Duration)
-	began      time.Time
+	// leaveCrowd is nil unless a visitor has sent the query.
+	leaveCrowd func()
 }
 
 // SQLSink receives the columns of a query and then its rows.
@@ -128,25 +126,19 @@ func (s *SQL) rows(ctx context.Context, kind admission.Kind, r Read) (*Rows, err
 	if err := s.n.awaitReadable(ctx, r); err != nil {
 		return nil, err
 	}
-	leaveCrowd, err := joinCrowd(ctx, r.Meter)
+	turn, leaveCrowd, err := s.n.awaitCrowdAndTurn(ctx, r.scoped(kind), r.Meter)
 	if err != nil {
 		return nil, err
 	}
-	turn, err := s.n.awaitTurn(ctx, r.scoped(kind), r.Meter)
-	if err != nil {
-		leaveCrowd(0)
-		return nil, err
-	}
+	rows := &Rows{s: s, turn: turn, leaveCrowd: leaveCrowd}
 	s.n.clockFor(r) // SQL reads the clock itself, but the caller needs r.Observed.
 	// A restart of the WAL holds new queries back, so it must not have to wait for the whole queue.
 	s.queries().YieldAdmittedQuery(ctx)
-	reader, offset, err := s.reader(ctx)
-	if err != nil {
-		turn.End()
-		leaveCrowd(0)
+	if rows.reader, rows.Offset, err = s.reader(ctx); err != nil {
+		rows.endTurn()
 		return nil, err
 	}
-	return &Rows{Offset: offset, s: s, turn: turn, reader: reader, leaveCrowd: leaveCrowd, began: time.Now()}, nil
+	return rows, nil
 }
 
 // Query runs a statement that only reads, and returns all rows. ctx must be the context with which r was prepared.
@@ -186,12 +178,23 @@ func (r *Rows) Linger(ctx context.Context) error { return r.s.queries().Linger(c
 // Close releases the resources of the query.
 func (r *Rows) Close() {
 	r.reader.Close()
+	r.endTurn()
+}
+
+func (r *Rows) endTurn() {
 	r.turn.End()
-	r.leaveCrowd(time.Since(r.began))
+	if r.leaveCrowd != nil {
+		r.leaveCrowd()
+	}
 }
 
 // reader returns a reader that sees the database at the returned offset.
 func (s *SQL) reader(ctx context.Context) (*sqlite.Reader, uint64, error) {
+	return s.readerBeside(ctx, nil)
+}
+
+// readerBeside is like reader. It also calls fn, unless that is nil, with a view of the other models at the same offset.
+func (s *SQL) readerBeside(ctx context.Context, fn func(*fsm.View)) (*sqlite.Reader, uint64, error) {
 	reader, err := s.queries().Reader(ctx)
 	if err != nil {
 		return nil, 0, s.fault(ctx, err)
@@ -199,13 +202,20 @@ func (s *SQL) reader(ctx context.Context) (*sqlite.Reader, uint64, error) {
 	var (
 		offset    uint64
 		replaying bool
+		dropped   bool
 		now       = s.n.fsm.Now()
 	)
 	s.n.fsm.View(func(v *fsm.View) {
 		offset, replaying = v.Offset, s.queries().Replaying()
 		err = reader.Begin(max(now, v.Time))
+		if dropped = v.Dropped != nil; fn != nil && !dropped {
+			fn(v)
+		}
 	})
 	switch {
+	case dropped && fn != nil:
+		reader.Close()
+		return nil, offset, fault.New(fault.StaleRead, installing).At(offset)
 	case replaying:
 		reader.Close()
 		return nil, offset, fault.New(fault.StaleRead, "this node is still reading its log").At(offset)

@@ -38,10 +38,6 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 // GetAll is Get for several keys, which are read at one offset. The item of a key that does not
 // exist is nil.
 func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Item, uint64, error) {
-	clock, err := s.n.beginRead(ctx, r)
-	if err != nil {
-		return nil, 0, err
-	}
 	var (
 		items = make([]*state.Item, len(keys))
 		// A key with the prefix "docidx:" is answered from the index of a document collection. indexes holds a
@@ -49,14 +45,14 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 		indexes = map[string]*doc.Reader{}
 		offset  uint64
 	)
-	err = s.n.view(ctx, func(v *fsm.View) {
+	scope, err := s.n.LookUp(ctx, r, func(v *fsm.View, now int64) {
 		offset = v.Offset
 		for i, key := range keys {
 			if strings.HasPrefix(key, doc.KeyPrefix) {
 				collection, _, _ := strings.Cut(key[len(doc.KeyPrefix):], ":")
-				indexes[collection] = v.Docs.Reader(collection, offset, clock.now(v))
+				indexes[collection] = v.Docs.Reader(collection, offset, now)
 			} else {
-				items[i], _ = v.State.Get(key, clock.now(v))
+				items[i], _ = v.State.Get(key, now)
 			}
 		}
 	})
@@ -64,21 +60,21 @@ func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Ite
 		return nil, 0, err
 	}
 	for i, key := range keys {
-		if items[i] != nil && !r.Scope.HasKey(key, items[i].Value()) {
+		if items[i] != nil && !scope.HasKey(key, items[i].Value()) {
 			items[i] = nil
 		}
 	}
 	if len(indexes) == 0 {
 		return items, offset, nil
 	}
-	turn, err := s.n.awaitTurn(ctx, r.scoped(lookupKind(indexes, len(keys))), r.Meter)
+	turn, err := s.n.awaitScanTurn(ctx, r.scoped(lookupKind(indexes, len(keys))), r.Meter)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer turn.End()
 	room := s.indexRoom(len(keys))
 	for _, reader := range indexes {
-		found, err := reader.Within(r.Scope).Lookup(turn, keys, room)
+		found, err := reader.Within(scope).Lookup(turn, keys, room)
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}

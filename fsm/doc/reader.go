@@ -65,8 +65,10 @@ func (c *collection) reader(name string, offset uint64, now int64) *Reader {
 		documents: c.live, offset: offset, now: now, vocabulary: &c.vocabulary}
 }
 
-// Within limits r to the documents in scope, and returns r.
+// Within limits r to the documents in scope, in place of any earlier scope, and returns r. It undoes Prepare, whose choice
+// of an index depends on the scope.
 func (r *Reader) Within(scope *filter.Scope) *Reader {
+	r.order = nil
 	if r.where = scope.Of(record.Documents, r.Name()); r.where != nil {
 		r.live = -1
 	}

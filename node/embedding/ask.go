@@ -33,6 +33,9 @@ type Question struct {
 	Filter      *filter.Filter // selects documents; nil selects all
 	Limit       int
 	PerDocument int // the maximum number of hits from one document
+	// MayEmbed, if not nil, is called before the question is sent to the provider. If it returns false, the passages are
+	// ranked by words alone.
+	MayEmbed func() bool
 }
 
 // Answer holds the hits of a question, best first. Each of them is true at Offset.
@@ -61,30 +64,52 @@ func (q *Question) validate() error {
 	)
 }
 
-// Ask answers a question from the documents of a collection that are in r.Scope. It waits for the provider before it
-// begins its scan.
+// Ask answers a question from the documents of a collection that are in the scope of r. It waits for the provider
+// before it begins its scan, so a gate runs twice: before the provider gets the question, and within the scan.
 func (s *Service) Ask(ctx context.Context, collection string, q *Question, r node.Read) (*Answer, error) {
 	if err := q.validate(); err != nil {
 		return nil, err
 	}
 	for patience := questionTimeout; ; {
-		src, _, err := s.readSource(ctx, collection, r)
-		if err != nil {
-			return nil, err
-		}
-		in, err := newInquiry(src.Active, q, r.Scope.Of(record.Documents, collection))
+		in, err := s.beginInquiry(ctx, collection, q, r)
 		if err != nil {
 			return nil, err
 		}
 		began := time.Now()
 		waiting, cancel := context.WithTimeout(ctx, min(patience, timeLeft(ctx)*3/4))
-		in.query.Vector = s.questionVector(waiting, src.Active, q.Text)
+		if q.MayEmbed == nil || q.MayEmbed() {
+			in.query.Vector = s.questionVector(waiting, in.index, q.Text)
+		}
 		cancel()
 		patience -= time.Since(began)
 		if answer, err := s.answer(ctx, in, r); answer != nil || err != nil {
 			return answer, err
 		}
 	}
+}
+
+// beginInquiry returns the search for q in the active index of a collection, unless the asker or the question is refused.
+func (s *Service) beginInquiry(ctx context.Context, collection string, q *Question, r node.Read) (*inquiry, error) {
+	if r.Meter != nil {
+		defer r.Meter.EndScan() // The scan must not include the wait for the provider.
+	}
+	var (
+		item   *state.Item
+		offset uint64
+	)
+	scope, err := s.node.LookUp(ctx, r, func(v *fsm.View, _ int64) { item, offset = get(v, sourceKey(collection)), v.Offset })
+	if err != nil {
+		return nil, err
+	}
+	src, err := sourceOf(collection, item, offset)
+	if err != nil {
+		return nil, err
+	}
+	in, err := newInquiry(src.Active, q)
+	if err != nil {
+		return nil, err
+	}
+	return in, in.restrict(scope, r.Gate)
 }
 
 // timeLeft returns the time until the deadline of ctx, or a long time if it has none.
@@ -101,8 +126,11 @@ func (s *Service) answer(ctx context.Context, in *inquiry, r node.Read) (answer 
 		defer r.Meter.EndScan()
 	}
 	rank := func(ctx context.Context) error {
-		err := s.node.ReadView(ctx, node.Read{Continues: r.Linearizable, Observed: r.Observed}, in.capture)
+		scope, err := s.node.ScanView(ctx, node.Read{Scope: r.Scope, Gate: r.Gate, Continues: r.Linearizable, Observed: r.Observed}, in.capture)
 		if err != nil || !in.isActive() {
+			return err
+		}
+		if err := in.restrict(scope, r.Gate); err != nil {
 			return err
 		}
 		s.questions.Add(1)
@@ -115,7 +143,7 @@ func (s *Service) answer(ctx context.Context, in *inquiry, r node.Read) (answer 
 		}
 		return err
 	}
-	err = s.node.Scan(ctx, in.index.name, node.Read{Scope: r.Scope, Meter: r.Meter}, rank, &in.query)
+	err = s.node.Scan(ctx, in.index.name, node.Read{Scope: r.Scope, Gate: r.Gate, Meter: r.Meter}, rank, &in.query)
 	return answer, err
 }
 
@@ -141,8 +169,8 @@ type candidate struct {
 	passages map[string]bool // the ids of its passages, or none if the document must not be in the answer
 }
 
-func newInquiry(x *index, q *Question, rule *filter.Filter) (*inquiry, error) {
-	if err := cmp.Or(x.checkFilter("the filter", q.Filter), x.checkFilter("a rule of the token", rule)); err != nil {
+func newInquiry(x *index, q *Question) (*inquiry, error) {
+	if err := x.checkFilter("the filter", q.Filter); err != nil {
 		return nil, err
 	}
 	words, err := search.Parse(q.Text, search.Options{Language: q.Language, Weights: wordWeights, Plain: true})
@@ -150,7 +178,16 @@ func newInquiry(x *index, q *Question, rule *filter.Filter) (*inquiry, error) {
 		return nil, err
 	}
 	query := vector.Query{K: firstDepth, Text: words, Filter: q.Filter.Renamed(metadataPath)}
-	return &inquiry{Question: q, index: x, rule: rule, query: query, candidates: map[string]*candidate{}}, nil
+	return &inquiry{Question: q, index: x, query: query, candidates: map[string]*candidate{}}, nil
+}
+
+// restrict limits in to the documents in scope. gate is the origin of the scope, or nil if that is a token.
+func (in *inquiry) restrict(scope *filter.Scope, gate node.Gate) error {
+	in.rule = scope.Of(record.Documents, in.index.source.Collection)
+	if gate != nil {
+		return in.index.checkFilter("the filter of the gate", in.rule)
+	}
+	return in.index.checkFilter("a rule of the token", in.rule)
 }
 
 // checkFilter returns an error if f tests something that the passages of x lack.

@@ -171,7 +171,7 @@ func (s *Service) readSource(ctx context.Context, collection string, r node.Read
 func (s *Service) readSourceItem(
 	ctx context.Context, collection string, r node.Read,
 ) (item *state.Item, offset uint64, err error) {
-	r.Meter = nil // A scan that began here would include the wait for the provider.
+	r.Meter = nil // A lookup is not a scan.
 	key := sourceKey(collection)
 	err = s.node.ReadView(ctx, r, func(v *fsm.View, _ int64) { item, offset = get(v, key), v.Offset })
 	return item, offset, err
