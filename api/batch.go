@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -17,15 +18,29 @@ type keysBody struct {
 	Keys jsontext.Value `json:"keys"`
 }
 
-// decode returns the requested keys. It fails at the first key that is invalid or that sender may not read.
-func (b *keysBody) decode(l *limits, sender bearer) ([]string, error) {
-	return wire.DecodeList(b.Keys, "keys", l.stateBatch, func(v jsontext.Value) (string, error) {
+// decode returns the requested keys. It fails at the first key that is invalid or that the sender of r may not read.
+func (b *keysBody) decode(l *limits, r *request) ([]string, error) {
+	keys, err := wire.DecodeList(b.Keys, "keys", l.stateBatch, func(v jsontext.Value) (string, error) {
 		if v.Kind() != '"' {
 			return "", wire.Unprocessable("a key must be a string, not %s", wire.Clip(v))
 		}
-		key := string(wire.Unquote(v))
-		return key, cmp.Or(sender.checkRead(access.Key(key)), l.checkKey(key))
+		return string(wire.Unquote(v)), nil
 	})
+	// All keys are checked, because a visitor's status depends on whether any of them has a gate.
+	for i, key := range slices.Backward(keys) {
+		if refused := cmp.Or(r.checkReadKey(key, i), l.checkKey(key)); refused != nil {
+			err = fault.InOperation(refused, i)
+		}
+	}
+	return keys, err
+}
+
+// checkReadKey authorizes the read of the key at the given index of a batch.
+func (r *request) checkReadKey(key string, index int) error {
+	if ref, ok := record.RefOfKey(key); ok {
+		return r.checkReadOrGate(ref.Collection, index)
+	}
+	return r.bearer.checkRead(access.Key(key))
 }
 
 // batchBody is the request body of /v1/state/batch_put.

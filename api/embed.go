@@ -161,6 +161,7 @@ func (h *embedHandlers) ask(w *response, r *request) (err error) {
 	q := &embedding.Question{
 		Text: string(body.Text), Language: string(body.Language),
 		Limit: intOr(body.Limit, defaultAskLimit), PerDocument: intOr(body.PerDocument, 1),
+		MayEmbed: r.gates.questionLimit(r.bearer.token),
 	}
 	if q.Filter, err = where.parse("filter", h.limits, r.newQuota()); err != nil {
 		return err

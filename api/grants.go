@@ -70,6 +70,8 @@ func (r *request) checkGrant(g grant) error {
 		return r.checkItemWrite(resource)
 	case g.write:
 		return b.checkWrite(resource)
+	case r.route.isGated:
+		return r.checkReadOrGate(name, noOperation)
 	default:
 		return b.checkRead(resource)
 	}

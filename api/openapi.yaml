@@ -3700,8 +3700,15 @@ components:
         unknown, the request waits until the node has fetched the provider's keys, and gets 503 `overloaded` if that fails.
 
         With PUBLIC_SQL_SET, a request without any credential may call the queries of that set on `/v1/sql/query` and `/v1/sql/live`,
-        unless they have a parameter that begins with `_`. Anything else gets 401, also as the error of a later live run. Such a
+        unless they have a parameter that begins with `_`. Anything else but a gated read gets 401, also as the error of a later live run. Such a
         request has the rate PUBLIC_RATE for its address, a body of at most 64 KiB, and a limited result even as NDJSON.
+
+        With GATED_COLLECTIONS, the bearer of a set and a request without a credential may get, find, search and ask the documents of
+        these collections, and get them with `/v1/state/batch_get`, unless a token's own grants allow reading the collection. The
+        set's query `may_read` runs at the offset of the read, with `:resource` such as `doc/help`. Its column `filter` is TRUE, or
+        a filter that acts as a rule for reading. No row, NULL, FALSE or a missing query gives 403, or 401 without a credential,
+        except in `batch_get`. Any other result, or a filter that contains `null` or `{}`, gives 400. Questions beyond PUBLIC_QUESTIONS
+        are ranked by words alone.
 
         A token with a `sub` can name a statement set in its claim `sql`, such as `{"set":"app","params":{"_me":7}}`. The set consists of
         the rows with that `set_name` in the table `kissvdb_statements(set_name, name, sql)`. To run a text, the bearer sends exactly

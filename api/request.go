@@ -22,9 +22,14 @@ type request struct {
 	// route is nil if the request was not admitted or matches no route.
 	route  *route
 	bearer bearer
+	// gates holds the settings of gates. gate is nil unless the request reads a collection through its gate.
+	gates *gates
+	gate  *gateRun
 	// calls is true once the handler has accepted the SQL of a visitor, and leave, if not nil, ends a visitor's request.
 	calls bool
 	leave func()
+	// readsGated is true if a visitor was admitted because the route declares orGate.
+	readsGated bool
 	// untrustedProxy is true if a visitor is charged to an address that claims to forward the request.
 	untrustedProxy bool
 
@@ -146,6 +151,7 @@ func (r *request) decodeArguments(l *limits) (err error) {
 	}
 	r.level, err = parseLevel(r.Header, r.query, r.timeout)
 	r.level.Scope, r.level.Observed = r.bearer.token.Scope(), &r.observed
+	r.passGate()
 	return err
 }
 

@@ -40,6 +40,8 @@ type route struct {
 	untraced  bool
 	// admitsVisitors is set by the option orVisitors.
 	admitsVisitors bool
+	// isGated is set by the option orGate.
+	isGated bool
 	// isFile is set by the option carriesFile.
 	isFile bool
 	// anyStaleness is true if the route serves data, but ignores Kiss-Max-Stale.
@@ -126,6 +128,10 @@ func orCalls(permission routeOption) routeOption {
 // orVisitors lets requests without a credential reach a route that declares orCalls and only reads. They get a token for the
 // public set. The handler must set request.calls once it has found nothing but calls in the body.
 func orVisitors(rt *route) { rt.admitsVisitors = true }
+
+// orGate lets the gate of a collection authorize a read of its documents, for visitors too. The handler must pass
+// request.level to the store. If it authorizes each resource itself, it must use request.checkReadOrGate.
+func orGate(rt *route) { rt.isGated = true }
 
 // readsPerItem declares that the handler of a read authorizes each resource itself.
 func readsPerItem(rt *route) { rt.grant = grant{perItem: true} }

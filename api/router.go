@@ -33,6 +33,7 @@ type router struct {
 	headers   *commonHeaders
 	auth      authenticator
 	visitors  *visitors // nil unless there is a public set
+	gates     *gates
 	limiter   *access.Limiter
 	limits    *limits
 	bodies    *bodyLimits
@@ -77,6 +78,7 @@ func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set)
 		exchanges: sync.Pool{New: func() any { return new(exchange) }},
 	}
 	rr.visitors = newVisitors(cfg, memory, rr.limiter, m.RateLimited)
+	rr.gates = newGates(cfg, rr.limiter, rr.visitors)
 	notFound := rr.serve(nil, rr.notFound, rr.unrouted)
 	rr.mux.NotFound(notFound)
 	rr.mux.MethodNotAllowed(notFound)
@@ -105,7 +107,7 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 		w.init(rw, rr.headers.set(rw.Header(), req), coding.Accepted(req.Header["Accept-Encoding"]), rr.log)
 		w.join(rr.budget, kind, req)
 		r.init(req, w, rr.bodies, rr.limits.timeout)
-		r.nodeStaleness = rr.staleness
+		r.nodeStaleness, r.gates = rr.staleness, rr.gates
 		defer rr.finish(x, measured, start)
 
 		if r.Method == http.MethodOptions {
@@ -131,7 +133,7 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 	if err := rr.claimConn(w, r); err != nil {
 		return err
 	}
-	if rr.visitors.mayAdmit(r.Request, rt, unauthorized) {
+	if rr.visitors.mayAdmit(r.Request, unauthorized) && rr.isOpenToVisitors(r.Request, rt) {
 		if err := rr.visitors.admit(w, r, rt); err != nil {
 			return err
 		}
@@ -155,6 +157,11 @@ func (rr *router) admit(w *response, r *request, rt *route) error {
 		return errNoRoute(r.Request)
 	}
 	return nil
+}
+
+// isOpenToVisitors reports whether a visitor may send r to rt, which may be nil.
+func (rr *router) isOpenToVisitors(r *http.Request, rt *route) bool {
+	return rt != nil && (rt.admitsVisitors || rt.isGated && rr.gates.mayOpen(r, rt))
 }
 
 // claimConn rejects r if the node is short of connections and the sender is not entitled to another

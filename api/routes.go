@@ -32,7 +32,7 @@ func (h *handlers) routes() []*route {
 		post("/v1/state/{key}/add", h.keys.add, writes("state/{key}"), takes(wire.ShapeOf[addBody]()), alwaysStrict),
 		post("/v1/state/{key}/touch", h.keys.touch, writesItems("state/{key}"), renews, revisioned,
 			params("if_revision"), takes(wire.ShapeOf[touchBody]()), alwaysStrict),
-		post("/v1/state/batch_get", h.keys.getBatch, readsPerItem, takes(wire.ShapeOf[keysBody]())),
+		post("/v1/state/batch_get", h.keys.getBatch, readsPerItem, orGate, takes(wire.ShapeOf[keysBody]())),
 		post("/v1/state/batch_put", h.keys.putBatch, writesPerItem, bulk,
 			takes(wire.ShapeOf[batchBody]().With("operations", wire.ShapeOf[keyPutBody]()))),
 
@@ -78,12 +78,12 @@ func (h *handlers) docRoutes(putParams routeOption) []*route {
 		post(documents, h.docs.insert, writesDocs, implies(ifNoneMatch), params("ttl_ms")),
 		del(documents, h.docs.drop, writes("doc/{collection}"), implies(ifMatch),
 			drops("DELETE "+documents+"/{id}", "POST "+documents+"/delete")),
-		get(documents+"/{id}", h.docs.get, readsDocs),
+		get(documents+"/{id}", h.docs.get, readsDocs, orGate),
 		put(documents+"/{id}", h.docs.put, writesDocs, revisioned, putParams),
 		patch(documents+"/{id}", h.docs.patch, writesDocs, patches, revisioned, params("if_revision")),
 		del(documents+"/{id}", h.docs.delete, writesDocs, revisioned, params("if_revision")),
-		post(documents+"/find", h.docs.find, readsDocs, scans, takes(wire.ShapeOf[findBody]())),
-		post(documents+"/search", h.docs.search, readsDocs, scans, takes(wire.ShapeOf[docSearchBody]())),
+		post(documents+"/find", h.docs.find, readsDocs, orGate, scans, takes(wire.ShapeOf[findBody]())),
+		post(documents+"/search", h.docs.search, readsDocs, orGate, scans, takes(wire.ShapeOf[docSearchBody]())),
 		post(documents+"/update", h.docs.update, writesDocs, scans, poolsItself,
 			takes(wire.ShapeOf[docUpdateBody]()), alwaysStrict),
 		post(documents+"/delete", h.docs.deleteMatching, writesDocs, scans,
@@ -106,7 +106,7 @@ func (h *handlers) embedRoutes() []*route {
 		put(setting, h.embed.set, writes("*"), enabled, takes(wire.ShapeOf[embedBody]()), alwaysStrict),
 		del(setting, h.embed.drop, writes("*"), requires(h.docs.checkEnabled), alwaysStrict),
 		post(setting+"/retry", h.embed.retry, writes("*"), enabled),
-		post("/v1/doc/{collection}/ask", h.embed.ask, readsDocs, scans, enabled, takes(wire.ShapeOf[askBody]())),
+		post("/v1/doc/{collection}/ask", h.embed.ask, readsDocs, orGate, scans, enabled, takes(wire.ShapeOf[askBody]())),
 	}
 }
 

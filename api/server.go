@@ -19,6 +19,7 @@
 //	stale.go                                 the headers Kiss-Stale and Kiss-Max-Stale
 //	auth.go, signin.go, grants.go            authentication and authorization
 //	visitors.go, crowd.go                    public queries, which need no credential
+//	gate.go                                  reads of documents that an SQL query authorizes
 //	rate.go, audit.go                        rate limits; the audit log and the slow request log
 //	limits.go, conditional.go                size limits, and conditional requests
 //	unknown.go                               unknown parameters and JSON fields
@@ -71,6 +72,11 @@ type Config struct {
 	SignIn *SignIn
 	// Public, if not nil, lets requests without a credential call the queries of a set. It needs APIKey.
 	Public *Public
+	// GatedCollections names the collections of documents that the bearers of a set and visitors may read as far as the
+	// set's query may_read allows. It needs APIKey and SQL.
+	GatedCollections []string
+	// PublicQuestions is how many questions a second are embedded for all visitors, and for each user of SignIn.
+	PublicQuestions float64
 	// CORSOrigins lists the allowed origins. If it is empty or contains "*", all origins are allowed.
 	CORSOrigins []string
 	// RequestTimeout limits the time to receive a body, and the time to respond. It does not apply to

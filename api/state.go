@@ -47,7 +47,7 @@ func (h *keyHandlers) getBatch(w *response, r *request) error {
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	keys, err := body.decode(h.limits, r.bearer)
+	keys, err := body.decode(h.limits, r)
 	if err != nil {
 		return err
 	}
@@ -56,6 +56,7 @@ func (h *keyHandlers) getBatch(w *response, r *request) error {
 	if r.level.Scope != nil || slices.ContainsFunc(keys, isIndexKey) {
 		r.level.Meter = r.write.Meter
 	}
+	r.passGate()
 	items, offset, err := h.store.GetAll(r.deadline(), keys, r.level)
 	if err != nil {
 		return err

@@ -90,9 +90,9 @@ func newVisitors(cfg *Config, memory *budget.Budget, limiter *access.Limiter, re
 	}
 }
 
-// mayAdmit reports whether r is a visitor's request for rt, given the error of its authentication. v and rt may be nil.
-func (v *visitors) mayAdmit(r *http.Request, rt *route, unauthorized error) bool {
-	if v == nil || rt == nil || !rt.admitsVisitors || !errors.Is(unauthorized, errNoCredential) {
+// mayAdmit reports whether r is a visitor's request, given the error of its authentication. v may be nil.
+func (v *visitors) mayAdmit(r *http.Request, unauthorized error) bool {
+	if v == nil || !errors.Is(unauthorized, errNoCredential) {
 		return false
 	}
 	// An empty header, or a token in the wrong place, is a credential too. Its sender expects to be signed in.
@@ -108,6 +108,7 @@ func (v *visitors) admit(w *response, r *request, rt *route) (err error) {
 	if rt.isFile {
 		crowd, r.calls = v.downloads, true
 	}
+	r.readsGated = rt.isGated
 	r.Request = r.WithContext(node.WithVisitorLimits(r.Context(), crowd.gateFor(w)))
 	r.body.limits = v.bodies
 	w.join(v.budget, rt.memoryKind(), r.Request)
@@ -197,14 +198,20 @@ func (r *request) explainToVisitor(f fault.Error) fault.Error {
 		}
 		return f
 	case fault.Forbidden:
+		if r.readsGated {
+			return r.explainClosedGate(f)
+		}
 		if r.calls {
 			f.Code, f.Message = fault.Unauthorized, access.ErrNotPublic.Message
 			return f
 		}
 		f.Message = `without a credential, only a query of the set in PUBLIC_SQL_SET can be called, as exactly "CALL name"`
 	case fault.InvalidArgument, fault.Unprocessable, fault.UnsupportedMediaType, fault.PayloadTooLarge:
-		if r.calls {
+		if r.calls || r.gate != nil {
 			return f
+		}
+		if r.readsGated {
+			break
 		}
 		f.Message = "the request is not a valid call of a public query: " + f.Message
 	default:

@@ -108,8 +108,8 @@ func (u Use) share() float64 {
 // account tracks the usage of one bearer. Event streams have separate buckets, so that they cannot starve
 // the bearer's requests.
 type account struct {
-	requests, bytes, streamBytes bucket
-	seconds                      [uses]bucket
+	requests, bytes, streamBytes, questions bucket
+	seconds                                 [uses]bucket
 }
 
 // timeOwed returns how many seconds must pass until the account's time budget for the given category of
@@ -120,7 +120,7 @@ func (a *account) timeOwed(use Use, now float64) float64 {
 
 // fullAt returns the time at which all buckets of the account will be full again.
 func (a *account) fullAt() float64 {
-	return float64(max(a.requests, a.bytes, a.streamBytes, slices.Max(a.seconds[:])))
+	return float64(max(a.requests, a.bytes, a.streamBytes, a.questions, slices.Max(a.seconds[:])))
 }
 
 // Limiter enforces the rate limits of tokens. It is safe for concurrent use.
@@ -220,6 +220,22 @@ func (l *Limiter) TimeOwed(t *Token, use Use) time.Duration {
 		return 0
 	}
 	return l.update(t, func(a *account, now float64) float64 { return a.timeOwed(use, now) })
+}
+
+// AdmitQuestion reports whether the bearer of t may have another question embedded, and counts it if so. The bearer gets
+// rate questions a second, and may save up to burst, or a second's worth if that is more.
+func (l *Limiter) AdmitQuestion(t *Token, rate, burst float64) (admitted bool) {
+	if rate == 0 {
+		return false
+	}
+	l.update(t, func(a *account, now float64) float64 {
+		owed := (float64(a.questions) - now) * rate
+		if admitted = owed <= max(burst, rate)-1; admitted {
+			a.questions.take(now, 1, rate)
+		}
+		return 0
+	})
+	return admitted
 }
 
 // AdmitStream charges n bytes of an event stream to the bearer of t and returns 0. If the bearer's streams

@@ -83,20 +83,23 @@ func (r *Rule) parse() (parsed rule, err error) {
 	if !where.IsValid() || where.Kind() != '{' || where.Compact() != nil {
 		return rule{}, errors.New(`where must be a filter in JSON, such as {"owner":"ann"}`)
 	}
-	f, err := parseWhere(where)
-	if f.HasNow() {
-		err = errors.New("where: $now works only in an update")
+	if _, err := parseWhere(where); err != nil {
+		return rule{}, fmt.Errorf("where: %w", err)
 	}
 	if string(where) != "{}" {
 		parsed.where = where
 	}
-	return parsed, err
+	return parsed, nil
 }
 
+// parseWhere parses the filter of a rule.
 func parseWhere(where []byte) (*filter.Filter, error) {
 	f, err := filter.ParseOptional(where)
 	if refused, ok := errors.AsType[*fault.Error](err); ok {
-		return nil, fmt.Errorf("where: %s", refused.Message)
+		return nil, errors.New(refused.Message)
+	}
+	if f.HasNow() {
+		return nil, errors.New("$now works only in an update")
 	}
 	return f, err
 }
