@@ -58,7 +58,7 @@ var floorPlan = map[string][]string{
 		"node/backup", "node/offline",
 	},
 	"cmd/kissvdb/deploy": {
-		"api/access", "api/client", "cmd/kissvdb/results", "fsm/record", "fsm/sqlite/syntax", "internal/fault",
+		"api/access", "api/client", "api/wire", "cmd/kissvdb/results", "fsm/record", "fsm/sqlite/syntax", "internal/fault",
 		"internal/sqlchange", "internal/sqltext",
 	},
 	"cmd/kissvdb/keypair": {"cmd/kissvdb/authority", "node"},
@@ -70,8 +70,8 @@ var floorPlan = map[string][]string{
 		"cmd/kissvdb/usage", "fsm/sqlite", "fsm/vector", "internal/space", "internal/task", "node",
 	},
 	"cmd/kissvdb/settings": {
-		"api", "api/access", "api/openid", "cmd/kissvdb/results", "cmd/kissvdb/usage", "fsm/event", "internal/permission",
-		"node/archive",
+		"api", "api/access", "api/openid", "cmd/kissvdb/results", "cmd/kissvdb/usage", "fsm/event", "fsm/record",
+		"internal/permission", "node/archive",
 	},
 	"cmd/kissvdb/systemd": {"node"},
 	"cmd/kissvdb/transfer": {

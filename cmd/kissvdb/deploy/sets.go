@@ -62,6 +62,9 @@ func replaceSets(ctx context.Context, tx *client.SQLTx, r *review, sets map[stri
 	if err := compile(ctx, tx, texts); err != nil {
 		return nil, err
 	}
+	if err := reviewGates(ctx, tx, r, texts); err != nil {
+		return nil, err
+	}
 	changes := []SetChange{}
 	for _, name := range sortedKeys(sets) {
 		change, writes := stored.diff(name, sets[name])
