@@ -220,11 +220,13 @@ func TestRefusedValues(t *testing.T) {
 // TestPublicSettings checks that the settings for visitors reach voters and read replicas unchanged.
 func TestPublicSettings(t *testing.T) {
 	const rate, proxies = `{"requests":0.5,"bytes":1000000,"streams":20}`, "10.42.0.0/16, fd00::/8"
-	r := release{}.upgrade(t, "{readReplicas: 1, env: {PUBLIC_SQL_SET: site, PUBLIC_RATE: '"+rate+"', TRUSTED_PROXIES: '"+proxies+"'}}")
+	r := release{}.upgrade(t, "{readReplicas: 1, env: {PUBLIC_SQL_SET: site, PUBLIC_RATE: '"+rate+"', TRUSTED_PROXIES: '"+proxies+"', "+
+		"GATED_COLLECTIONS: 'help,notes', PUBLIC_QUESTIONS: 0.5}}")
 	for _, set := range []string{"kissvdb", "kissvdb-read"} {
 		env := find[*apps.StatefulSet](t, r, set).Spec.Template.Spec.Containers[0].Env
 		for name, value := range map[string]string{
 			"PUBLIC_SQL_SET": "site", "PUBLIC_RATE": rate, "TRUSTED_PROXIES": proxies, "SQLITE_ENABLED": "1",
+			"GATED_COLLECTIONS": "help,notes", "PUBLIC_QUESTIONS": "0.5",
 		} {
 			if !slices.Contains(env, core.EnvVar{Name: name, Value: value}) {
 				t.Errorf("%s lacks %s=%s: %v", set, name, value, env)

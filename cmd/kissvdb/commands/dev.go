@@ -44,6 +44,7 @@ type Dev struct {
 	TokenKey  settings.Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs access tokens, if the API requires a key. Unset is the API key."`
 	settings.SignIn
 	settings.Public
+	settings.Gates
 	settings.Embedding
 }
 
@@ -68,8 +69,8 @@ func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.
 
 // Run starts the nodes and supervises them until ctx ends. It fails if the cluster does not start.
 func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
-	// A mistake in the settings of embedding, sign-in or visitors is reported once, instead of by each node.
-	warnings, err := settings.CheckProviders(c.APIKey, c.SignIn, c.Public)
+	// A mistake in the settings of embedding, sign-in, visitors or gates is reported once, instead of by each node.
+	warnings, err := settings.CheckProviders(c.APIKey, c.SignIn, c.Public, c.Gates)
 	p.warn(append(p.env().Warnings(), warnings...))
 	if err != nil {
 		return err
@@ -107,6 +108,7 @@ func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
 	variables := append(childEnviron(p.Environ), "LOGS="+devLogLevel(p.env()))
 	variables = append(variables, c.SignIn.Variables()...)
 	variables = append(variables, c.Public.Variables()...)
+	variables = append(variables, c.Gates.Variables()...)
 	embedURL := string(c.EmbedURL)
 	if env := p.env(); embedURL == "" && env.WhyIgnored("EMBED_URL") != "" {
 		embedURL = env["EMBED_URL"] // The nodes ignore it too, and tell their clients why.

@@ -90,6 +90,8 @@ func (s *Server) apiConfig(log *slog.Logger, pair, peerPair *keypair.Pair, files
 		TokenAudience:    s.TokenAudience,
 		SignIn:           s.SignInConfig(),
 		Public:           s.PublicConfig(),
+		GatedCollections: s.Collections(),
+		PublicQuestions:  s.Questions(),
 		CORSOrigins:      s.CORSAllowedOrigins,
 		RequestTimeout:   s.requestTimeout(),
 		SlowRequest:      time.Duration(s.SlowRequestMS) * time.Millisecond,

@@ -22,7 +22,8 @@ const DefaultClusterAddr HostPort = "127.0.0.1:9918"
 // AfterApply checks combinations of settings. kong calls it after all values are set.
 func (s *Settings) AfterApply() error {
 	checks := []func() error{
-		s.checkKeys, s.checkSignIn, s.checkPublic, s.checkData, s.checkPeers, s.checkJoin, s.checkPeerAddress, s.checkPeerSafety,
+		s.checkKeys, s.checkSignIn, s.checkPublic, s.checkGates,
+		s.checkData, s.checkPeers, s.checkJoin, s.checkPeerAddress, s.checkPeerSafety,
 	}
 	for _, check := range checks {
 		if err := check(); err != nil {
@@ -322,15 +323,15 @@ func ShortKey(key Secret) string {
 		len(key), access.MinKey)
 }
 
-// CheckProviders checks the settings of sign-in and visitors for nodes that have this API key and serve SQL. It
+// CheckProviders checks the settings of sign-in, visitors and gates for nodes that have this API key and serve SQL. It
 // also returns the warnings about settings that those nodes ignore.
-func CheckProviders(apiKey Secret, signIn SignIn, public Public) (warnings []string, err error) {
+func CheckProviders(apiKey Secret, signIn SignIn, public Public, gates Gates) (warnings []string, err error) {
 	if signIn.ignored() {
 		warnings = append(warnings, ignoredSignIn)
 	}
 	if public.ignored() {
 		warnings = append(warnings, ignoredPublic)
 	}
-	s := Settings{Endpoint: Endpoint{APIKey: apiKey}, SignIn: signIn, Public: public, SQLiteEnabled: true}
-	return warnings, cmp.Or(s.checkSignIn(), s.checkPublic())
+	s := Settings{Endpoint: Endpoint{APIKey: apiKey}, SignIn: signIn, Public: public, Gates: gates, SQLiteEnabled: true}
+	return warnings, cmp.Or(s.checkSignIn(), s.checkPublic(), s.checkGates())
 }

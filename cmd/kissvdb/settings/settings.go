@@ -27,6 +27,7 @@ type Settings struct {
 
 	SignIn
 	Public
+	Gates
 
 	Storage
 	RaftLogMaxBytes int64 `env:"RAFT_LOG_MAX_BYTES" placeholder:"BYTES" min:"16777216" max:"274877906944" group:"Storage:" help:"Size limit of the Raft log. If unset, an eighth of the disk, between 16 MiB and 4 GiB."`
@@ -88,6 +89,12 @@ type Public struct {
 	PublicSQLSet   string `name:"public-sql-set" env:"PUBLIC_SQL_SET" placeholder:"NAME" group:"Visitors:" help:"Statement set whose queries anybody may call and follow without a credential. Needs an API key and SQL."`
 	PublicRate     string `env:"PUBLIC_RATE" placeholder:"JSON" group:"Visitors:" help:"Limits of each visitor's address on each node, in the form of the claim rate. If unset, 20 requests and 1000000 bytes per second, and 20 streams."`
 	TrustedProxies string `env:"TRUSTED_PROXIES" placeholder:"NETWORK,..." group:"Visitors:" help:"Addresses or networks of the proxies whose header X-Forwarded-For names a visitor's address, such as 10.0.0.0/8."`
+}
+
+// Gates is the part of Settings that lets an SQL query authorize reads of documents.
+type Gates struct {
+	GatedCollections string `env:"GATED_COLLECTIONS" placeholder:"NAME,..." group:"Gates:" help:"Collections of documents that visitors and the bearers of a set may read and search, as far as the set's query may_read allows. Needs an API key and SQL."`
+	PublicQuestions  string `env:"PUBLIC_QUESTIONS" placeholder:"RATE" group:"Gates:" help:"Questions per second that each node has embedded for all visitors together, and for each signed-in user. Further questions are answered by words alone. If unset, 1."`
 }
 
 // Embedding is the part of Settings that names the provider of embeddings.

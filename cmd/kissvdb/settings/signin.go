@@ -40,14 +40,22 @@ func (s *Settings) checkSignIn() error {
 
 // checkSet checks a setting that names a statement set, and the settings that such a set needs.
 func (s *Settings) checkSet(setting, name string) error {
+	if err := s.checkKeyAndSQL(setting); err != nil {
+		return err
+	}
+	if err := access.CheckSetName(name); err != nil {
+		return usage.Invalid(setting, err.Error())
+	}
+	return nil
+}
+
+// checkKeyAndSQL returns an error about setting unless the node has an API key and serves SQL.
+func (s *Settings) checkKeyAndSQL(setting string) error {
 	switch {
 	case s.APIKey == "":
 		return usage.Invalid(setting, "needs an API key: set RUSTKISS_API_KEY (--api-key)")
 	case !s.SQLiteEnabled:
 		return usage.Invalid(setting, "needs SQLITE_ENABLED (--sqlite-enabled)")
-	}
-	if err := access.CheckSetName(name); err != nil {
-		return usage.Invalid(setting, err.Error())
 	}
 	return nil
 }
