@@ -224,7 +224,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} ranks the passages of many questions by words alone'
-          description: The provider fails or is slow, so answers are worse. The node's log and kissvdb embed status give the reason.
+          description: Answers are worse. If the provider fails or is slow, the node's log and kissvdb embed status give the reason. Otherwise the questions exceed PUBLIC_QUESTIONS.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#embedding
       - alert: KissVDBQuestionsWithoutVectors
         expr: >-
@@ -234,7 +234,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} ranks the passages of many questions by words alone'
-          description: The provider fails or is slow, so answers are worse. The node's log and kissvdb embed status give the reason.
+          description: Answers are worse. If the provider fails or is slow, the node's log and kissvdb embed status give the reason. Otherwise the questions exceed PUBLIC_QUESTIONS.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#embedding
       - alert: KissVDBClockWrong
         expr: abs(kissvdb_clock_ahead_seconds) > 2
