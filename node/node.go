@@ -13,6 +13,7 @@
 //	plan.go                        finds the matches of a write by filter before it is proposed
 //	read.go, stale.go              consistency levels of reads; whether the node is stale
 //	readview.go                    reads that span several models
+//	gate.go, visitors.go           reads whose scope comes from SQL; the limits of visitors' reads
 //	state.go                       keys
 //	documents.go, docindex.go      documents and their index
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
