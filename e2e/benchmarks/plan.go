@@ -115,6 +115,7 @@ func plan(bin string, in inputs, s size) []table {
 		{"owners", "", []command{p.live("owners")}},
 		{"users", "", []command{p.cluster("^BenchmarkUsers$", s.runs, s.keys)}},
 		{"visitors", "", []command{p.live("visitors", option("keys", 10*s.keys))}},
+		{"gates", "", []command{p.cluster("^BenchmarkGates$", s.runs, s.keys)}},
 		{"memory", "", []command{p.cluster("^BenchmarkMemory$", 1, s.keys)}},
 		{"resident", "", []command{p.peers("memory", 1, 50*s.keys)}},
 		{"disk", "", []command{p.cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
