@@ -78,6 +78,9 @@ func newRouter(cfg *Config, n *node.Node, memory *budget.Budget, m *metrics.Set)
 		exchanges: sync.Pool{New: func() any { return new(exchange) }},
 	}
 	rr.visitors = newVisitors(cfg, memory, rr.limiter, m.RateLimited)
+	if rr.visitors != nil && rr.auth.tokens != nil {
+		rr.auth.tokens.Visitors = rr.visitors.tokens
+	}
 	rr.gates = newGates(cfg, rr.limiter, rr.visitors)
 	notFound := rr.serve(nil, rr.notFound, rr.unrouted)
 	rr.mux.NotFound(notFound)

@@ -124,8 +124,17 @@ func callSet(set *access.Set, name string, params jsontext.Value) (*node.SQLCall
 	if err != nil {
 		return nil, err
 	}
+	return newSQLCall(set, name, object), nil
+}
+
+// newSQLCall returns the call of a text of set with the parameters in object.
+func newSQLCall(set *access.Set, name string, object jsontext.Value) *node.SQLCall {
 	bind := func(text string) (iter.Seq[record.SQLStatement], error) { return set.Bind(name, text, object) }
-	return &node.SQLCall{Set: set.Name, Name: name, Bind: bind}, nil
+	call := &node.SQLCall{Set: set.Name, Name: name, Bind: bind}
+	if public := set.Fallback(); public != nil {
+		call.Fallback = newSQLCall(public, name, object)
+	}
+	return call
 }
 
 // callParams returns the object with the parameters of a call, or nil if there are none.

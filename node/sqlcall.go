@@ -27,7 +27,13 @@ type SQLCall struct {
 	// must write. Each statement gets its own copy of the values when the sequence yields it. Bind is called again if
 	// the text changes.
 	Bind func(text string) (iter.Seq[record.SQLStatement], error)
+	// Fallback, if not nil, takes the place of this call in CallRows and LiveCall if the leader confirms that Set lacks
+	// Name. Writes and gates ignore it.
+	Fallback *SQLCall
 }
+
+// lookUpFunc runs the lookup of a call. All lookups of one function see the same offset.
+type lookUpFunc func(*SQLCall) (*record.SQLResult, error)
 
 // key returns the parameters of sqlText.
 func (c *SQLCall) key() record.SQLParams {
@@ -80,14 +86,31 @@ func (c *SQLCall) query(found *record.SQLResult, err error) (record.SQLStatement
 	return query, nil
 }
 
+// resolve returns the call that applies, which is c or its fallback, and the query that it stands for. isLatest says
+// whether lookUp sees all writes that were confirmed before the request. If the fallback is refused, the error is that
+// of c, so it does not reveal which texts the other set has.
+func (c *SQLCall) resolve(lookUp lookUpFunc, isLatest bool) (*SQLCall, record.SQLStatement, error) {
+	found, err := lookUp(c)
+	if err == nil && len(found.Rows) == 0 && isLatest && c.Fallback != nil {
+		if q, err := c.Fallback.query(lookUp(c.Fallback)); !fault.Is(err, fault.Forbidden) {
+			return c.Fallback, q, err
+		}
+	}
+	q, err := c.query(found, err)
+	return c, q, err
+}
+
 // CallRows is like Rows for a call. It also returns the query that the call stands for at the offset of the rows.
 func (s *SQL) CallRows(ctx context.Context, c *SQLCall, r Read) (rows *Rows, q record.SQLStatement, err error) {
-	err = s.confirmUnknown(ctx, c, r, func() (err error) {
+	lookUp := func(c *SQLCall) (*record.SQLResult, error) {
+		found, err := rows.Query(ctx, c.lookup())
+		return &found, err
+	}
+	err = s.confirmUnknown(ctx, c, r, func(isLatest bool) (err error) {
 		if rows, err = s.rows(ctx, c.kind(), r); err != nil {
 			return err
 		}
-		found, err := rows.Query(ctx, c.lookup())
-		if q, err = c.query(&found, err); err != nil {
+		if _, q, err = c.resolve(lookUp, isLatest); err != nil {
 			rows.Close()
 			return s.fault(ctx, err).At(rows.Offset)
 		}
@@ -99,56 +122,69 @@ func (s *SQL) CallRows(ctx context.Context, c *SQLCall, r Read) (rows *Rows, q r
 	return rows, q, nil
 }
 
-// LiveCall returns the statement with which a live query follows c.
-func (s *SQL) LiveCall(ctx context.Context, c *SQLCall, r Read) (livequery.Statement, error) {
-	live := livequery.Statement{Call: &livequery.Call{Lookup: c.lookup(), Bind: c.query}}
-	bind := func() (err error) {
-		live.SQLStatement, err = c.query(s.lookUp(ctx, c))
-		return err
+// LiveCall returns the statement with which a live query follows c, or its fallback. It keeps that choice to its end.
+func (s *SQL) LiveCall(ctx context.Context, c *SQLCall, r Read) (live livequery.Statement, err error) {
+	bind := func(isLatest bool) error {
+		return s.withLookUp(ctx, func(lookUp lookUpFunc) error {
+			chosen, q, err := c.resolve(lookUp, isLatest)
+			live = livequery.Statement{SQLStatement: q, Call: &livequery.Call{Lookup: chosen.lookup(), Bind: chosen.query}}
+			return err
+		})
 	}
 	// Each run checks the text, so only an error has to be as recent as r requires.
-	if bind() == nil {
+	if bind(false) == nil {
 		return live, nil
 	}
-	err := s.confirmUnknown(ctx, c, r, func() error {
+	err = s.confirmUnknown(ctx, c, r, func(isLatest bool) error {
 		if err := s.n.Await(ctx, r); err != nil {
 			return err
 		}
-		return bind()
+		return bind(isLatest)
 	})
 	return live, err
 }
 
-// lookUp runs the lookup of c on whatever this node has applied. It does not wait for a turn among the reads.
-func (s *SQL) lookUp(ctx context.Context, c *SQLCall) (*record.SQLResult, error) {
+// withLookUp calls use with lookups on whatever this node has applied. It does not wait for a turn among the reads.
+func (s *SQL) withLookUp(ctx context.Context, use func(lookUpFunc) error) error {
 	reader, offset, err := s.reader(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer reader.Close()
-	found, err := reader.Query(ctx, &sqlite.Query{SQLStatement: c.lookup()})
-	if err != nil {
-		return nil, s.fault(ctx, err).At(offset)
-	}
-	return &found, nil
+	return use(func(c *SQLCall) (*record.SQLResult, error) {
+		found, err := reader.Query(ctx, &sqlite.Query{SQLStatement: c.lookup()})
+		if err != nil {
+			return nil, s.fault(ctx, err).At(offset)
+		}
+		return &found, nil
+	})
+}
+
+// appliedText returns the text of c in whatever this node has applied.
+func (s *SQL) appliedText(ctx context.Context, c *SQLCall) (text string, err error) {
+	err = s.withLookUp(ctx, func(lookUp lookUpFunc) (err error) {
+		text, err = c.text(lookUp(c))
+		return err
+	})
+	return text, err
 }
 
 // confirmUnknown calls read, which looks up the text of c as r requires. If that text is missing, this node may merely
-// lag behind, so the result is that of a read after the node has caught up with the leader.
-func (s *SQL) confirmUnknown(ctx context.Context, c *SQLCall, r Read, read func() error) error {
+// lag behind, so the result is that of a read after the node has caught up with the leader. See resolve for isLatest.
+func (s *SQL) confirmUnknown(ctx context.Context, c *SQLCall, r Read, read func(isLatest bool) error) error {
 	if r.Linearizable {
 		// Such a read catches up by itself, but may wait for longer than leaderWait.
-		if _, err := c.text(s.lookUp(ctx, c)); !fault.Is(err, fault.Forbidden) {
-			return read()
+		if _, err := s.appliedText(ctx, c); !fault.Is(err, fault.Forbidden) {
+			return read(true)
 		}
-	} else if err := read(); !fault.Is(err, fault.Forbidden) {
+	} else if err := read(false); !fault.Is(err, fault.Forbidden) {
 		return err
 	}
 	endScan(r.Meter)
 	if err := s.awaitLatestTexts(ctx); err != nil {
 		return err
 	}
-	return read()
+	return read(true)
 }
 
 // awaitLatestTexts waits until this node has applied all writes that were confirmed before the call.

@@ -46,7 +46,7 @@ func TestUnreadableSets(t *testing.T) {
 				t.Fatal(err)
 			}
 			call := &SQLCall{Set: "app", Name: "add"}
-			_, err = call.text(n.SQL.lookUp(ctx, call))
+			_, err = n.SQL.appliedText(ctx, call)
 			if !fault.Is(err, c.want) || !strings.Contains(err.Error(), c.message) {
 				t.Errorf("got %v, want the code %v", err, c.want)
 			}

@@ -99,7 +99,7 @@ func (c *callWrite) options() *Write {
 
 // prepare builds the record for the text that this node has.
 func (c *callWrite) prepare(ctx context.Context) error {
-	text, err := c.call.text(c.s.lookUp(ctx, c.call))
+	text, err := c.s.appliedText(ctx, c.call)
 	if err != nil {
 		return err
 	}

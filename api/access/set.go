@@ -31,7 +31,12 @@ type Set struct {
 	params  map[string]record.SQLValue
 	claims  jsontext.Value // a JSON object, or nil for the cluster's own tokens
 	texts   *textCache     // shared by all tokens of a Verifier
+	// fallback is the set of visitors, or nil if there is none or if it has the same name.
+	fallback *Set
 }
+
+// Fallback returns the set whose queries the bearer may call if s lacks their names, or nil if there is none.
+func (s *Set) Fallback() *Set { return s.fallback }
 
 // Set returns the set whose texts the bearer may call, or nil if there is none.
 func (t *Token) Set() *Set {

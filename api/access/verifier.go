@@ -16,6 +16,8 @@ type Verifier struct {
 	Audience string
 	// Provider, if not nil, is an OpenID provider whose tokens are accepted too.
 	Provider *Provider
+	// Visitors, if not nil, have a set whose public queries the bearers of other sets may call too.
+	Visitors *Visitors
 
 	keys   []jwt.VerificationKey
 	parser *jwt.Parser
@@ -57,6 +59,9 @@ func (v *Verifier) Verify(text string) (*Token, error) {
 	}
 	if t.set != nil {
 		t.set.texts = &v.texts
+		if v.Visitors != nil && v.Visitors.set.Name != t.set.Name {
+			t.set.fallback = v.Visitors.set
+		}
 	}
 	v.cache.add(text, t)
 	return t, nil

@@ -119,7 +119,11 @@ func TestCallsOnALaggingNode(t *testing.T) {
 	c.Partition(lagging)
 	harness.ExecScript(t, leader.Client, sets.StoreVersion(1)+"INSERT INTO kissvdb_statements VALUES ('app', 'one', 'SELECT 1')")
 
-	unknown := &node.SQLCall{Set: "app", Name: "one"}
+	// The node has the text of the fallback, but must not use it before the leader has confirmed that "one" is missing.
+	bind := func(string) (iter.Seq[record.SQLStatement], error) {
+		return slices.Values([]record.SQLStatement{{SQL: []byte("SELECT 2")}}), nil
+	}
+	unknown := &node.SQLCall{Set: "app", Name: "one", Fallback: &node.SQLCall{Set: "app", Name: "add", Bind: bind}}
 	ctx, sql, errs := c.Context(), lagging.Node.SQL, make(chan error, 5)
 	for _, level := range []node.Read{{}, {Linearizable: true}} {
 		go func() {
