@@ -17,6 +17,7 @@ type Deploy struct {
 	Migrations *string       `placeholder:"FOLDER" help:"Take the migrations from the folder of another tool, such as Drizzle, Prisma or goose, in that tool's order."`
 	Baseline   *string       `placeholder:"FILE" help:"Record the migrations up to FILE, which another tool has run, and run nothing."`
 	Allow      []string      `placeholder:"FILE" sep:"none" help:"Deploy this migration or set although it looks like a mistake. Can be repeated."`
+	PublicSet  string        `name:"public-sql-set" env:"PUBLIC_SQL_SET" default:"public" placeholder:"NAME" help:"Warn of the statements in this set that no visitor can call."`
 	DryRun     bool          `help:"Run and check everything, and then roll it back."`
 	Timeout    time.Duration `default:"10m" help:"How long the deployment may take. Other SQL writes wait meanwhile."`
 }
@@ -60,6 +61,7 @@ func (c *Deploy) Run(ctx context.Context, s *Session) error {
 	}
 	report, err := dir.Deploy(ctx, s.Client, deploy.Options{
 		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: baseline, Allow: c.Allow, Warn: warn,
+		PublicSet: c.PublicSet,
 	})
 	if err != nil {
 		return err

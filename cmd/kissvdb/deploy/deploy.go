@@ -68,6 +68,8 @@ type Options struct {
 	Baseline string
 	// Allow names the migrations and sets that are deployed in spite of probable mistakes.
 	Allow []string
+	// PublicSet, if not empty, names the set that visitors call.
+	PublicSet string
 	// Warn, if not nil, is called for each probable mistake that does not stop the deployment.
 	Warn func(message string)
 }

@@ -7,14 +7,15 @@ import (
 
 // A review decides about findings that are probably mistakes, but that the user may accept with --allow.
 type review struct {
-	allowed  []*source
-	excluded []*source    // the migrations that --allow skips
-	onWarn   func(string) // may be nil
-	warned   map[string]bool
+	allowed   []*source
+	excluded  []*source // the migrations that --allow skips
+	publicSet string
+	onWarn    func(string) // may be nil
+	warned    map[string]bool
 }
 
 func newReview(d *Directory, options Options) (*review, error) {
-	r := &review{onWarn: options.Warn, warned: map[string]bool{}}
+	r := &review{publicSet: options.PublicSet, onWarn: options.Warn, warned: map[string]bool{}}
 	for _, name := range options.Allow {
 		file, err := findFile(slices.Concat(d.migrations, d.downFiles, d.programs, d.setFiles), name)
 		if err != nil {

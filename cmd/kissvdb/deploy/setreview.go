@@ -81,5 +81,22 @@ func (t *text) review(r *review, isStored bool) error {
 			}
 		}
 	}
+	if t.set == r.publicSet {
+		t.reviewAsPublic(r)
+	}
 	return nil
+}
+
+// reviewAsPublic warns if no visitor can call t.
+func (t *text) reviewAsPublic(r *review) {
+	const finding = "set %s, statement %s: no visitor can call this, because %s; move it to the set of signed-in users"
+	first := t.statements[0]
+	if t.writes {
+		r.warn(first.at.errorf(finding, t.set, t.name, "it writes"))
+		return
+	}
+	params := syntax.ParamNames(first.sql)
+	if i := slices.IndexFunc(params, func(param string) bool { return param[1] == '_' }); i >= 0 {
+		r.warn(first.at.errorf(finding, t.set, t.name, "only a token sets "+params[i]))
+	}
 }

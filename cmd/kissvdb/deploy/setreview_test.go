@@ -31,3 +31,15 @@ func TestSubjectFromCaller(t *testing.T) {
 	db.deploy(files{app: "-- name: a\nSELECT :_sub, :subject, ':sub'\n-- name: b\nSELECT :sub"})
 	db.expectWarnings("app.sql:4: set app, statement b: the caller chooses the value of :sub")
 }
+
+func TestTextsThatNoVisitorCanCall(t *testing.T) {
+	db := start(t)
+	db.run("CREATE TABLE votes (voter)")
+	const texts = "-- name: a\nSELECT :a_b, ':_sub'\n-- name: b\nSELECT :a, @_claim_email\n-- name: c\nDELETE FROM votes"
+	options := dryRun
+	options.PublicSet = "public"
+	_, err := db.try(files{app: texts, "statements/public.sql": texts}, options)
+	must(t, err)
+	db.expectWarnings("public.sql:4: set public, statement b: no visitor can call this, because only a token sets @_claim_email",
+		"public.sql:6: set public, statement c: no visitor can call this, because it writes")
+}
