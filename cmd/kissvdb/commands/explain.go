@@ -2,6 +2,7 @@ package commands
 
 import (
 	"errors"
+	"regexp"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -21,6 +22,16 @@ var hints = map[client.Code]string{
 	client.ErrPayloadTooLarge:  "kissvdb import sends large files in parts",
 }
 
+// unknownCall matches the refusals of a call whose text is not in the database, which no other token would help.
+var unknownCall = regexp.MustCompile(`the set ".*" has no statement |there is no set "`)
+
+func hintFor(refused *client.Error) string {
+	if refused.Code == client.ErrForbidden && unknownCall.MatchString(refused.Message) {
+		return "check the name, and that kissvdb deploy has stored the statement"
+	}
+	return hints[refused.Code]
+}
+
 // explain returns the message of err, with a hint on what to do next.
 func explain(err error) string {
 	text := err.Error()
@@ -29,7 +40,7 @@ func explain(err error) string {
 	}
 	var refused *client.Error
 	if errors.As(err, &refused) {
-		if hint := hints[refused.Code]; hint != "" {
+		if hint := hintFor(refused); hint != "" {
 			text += "; " + hint
 		}
 	}

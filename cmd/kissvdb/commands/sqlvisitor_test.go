@@ -43,6 +43,9 @@ func TestSQLWithoutKey(t *testing.T) {
 		{args: []string{"sql", "CALL each", "--api-key", key}, code: exitError, stderr: `kissvdb: sqlite_error: near "CALL": syntax error; ` +
 			"CALL needs a token with statements in place of the API key, which kissvdb token --sql-set SET --subject USER creates; " +
 			"a public query is called without a key\n"},
+		{args: append(each(`{"list":[1]}`), "--api-key", token), stdout: "1\n"},
+		{args: []string{"sql", "CALL totls", "--api-key", token}, code: exitError, stderr: `kissvdb: forbidden: the set "app" has no ` +
+			`statement "totls"; check the name, and that kissvdb deploy has stored the statement`},
 		{args: []string{"sql", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: no public query has this name"},
 		{args: []string{"sql", "--live", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: "},
 	} {
