@@ -36,7 +36,7 @@ async function readSets() {
 function describe(sets) {
   if (!sets.size) return [h('p', {}, t('No sets yet. Create them with kissvdb deploy.'))];
   return [
-    h('p', {}, t('A token from kissvdb token --sql-set may call the statements of its set.')),
+    h('p', {}, t('A token for a set may call its statements.')),
     ...[...sets].map(([name, texts]) => h('div', {}, h('h3', {}, name), ...texts.map(disclosure))),
   ];
 }

@@ -100,18 +100,32 @@ func (p console) holds(query, want string) {
 	}
 }
 
-// sets checks that the Access view lists the statement sets, and shows their names and SQL as text.
+// sets checks that the Access view lists the statement sets, shows their names and SQL as text, and creates a token for one.
 func (p console) sets() {
 	p.T().Helper()
 	p.open("access")
 	p.WaitForText(".sets p", "No sets yet")
 	p.open("sql")
 	p.fill(".sql textarea", `CREATE TABLE kissvdb_statements (set_name, name, sql);
-		INSERT INTO kissvdb_statements VALUES ('app', 'b', ''), ('<i>', 'c', 'SELECT a<b>c'), ('app', 'a', '')`)
+		INSERT INTO kissvdb_statements VALUES ('app', 'b', ''), ('<i>', 'c', 'SELECT a<b>c'), ('app', 'a', 'SELECT :_sub me')`)
 	p.click("Run")
 	p.WaitForText(".sql .facts", "Rows changed: 3")
 	p.open("access")
 	p.Expect("[...document.querySelectorAll('.sets :is(h3, summary)')].map(e => e.textContent).join()", "<i>,c,app,a,b")
 	p.Eval("document.querySelector('.sets summary').click()")
 	p.WaitForText(".sets pre", "SELECT a<b>c")
+
+	p.fill("[name=set]", "app")
+	p.click("Make a token")
+	p.WaitForText(".panel .error", "must name its bearer")
+	p.fill("[name=sub]", "ana")
+	p.WaitForText("section.panel code", "--sql-set 'app' --subject 'ana'")
+	p.click("Make a token")
+	p.WaitForText(".token code", "eyJ")
+	p.Expect(`import('./console/session.js').then(async ({session}) => {
+		const [row] = await session.db.with({key: document.querySelector('.token code').textContent}).query('CALL a');
+		return row.me;
+	})`, "ana")
+	p.fill("[name=set]", "")
+	p.fill("[name=sub]", "")
 }

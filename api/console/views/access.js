@@ -11,7 +11,7 @@ const MIN_KEY_BYTES = 32;
 
 /** The values of the form fields, except the key. They are kept when the user leaves the view.
  *  @type {Record<string, string>} */
-let values = { read: '', write: '', rules: '', sub: '', hours: '12' };
+let values = { read: '', write: '', rules: '', set: '', sub: '', hours: '12' };
 
 /** @type {(text: string, separator: string) => string[]} */
 const split = (text, separator) => text.split(separator).map(part => part.trim()).filter(Boolean);
@@ -54,6 +54,7 @@ export function access(page) {
     h('label', {}, t('Rules for single documents or vectors, one per line'), h('textarea', {
       name: 'rules', class: 'code', rows: 2, spellcheck: 'false', value: values.rules,
       placeholder: 'doc/messages read,create {"owner":"ana"}' })),
+    kept('set', t('May call the statements of the set'), { placeholder: 'app' }),
     h('div', { class: 'columns' }, kept('sub', t('Bearer'), { placeholder: 'ana' }),
       kept('hours', t('Valid for hours'), { type: 'number', min: 1, required: true }),
       h('label', {}, t('TOKEN_KEY, if set'), key)),
@@ -74,13 +75,16 @@ export function access(page) {
 function claims() {
   const [read, write] = [values.read, values.write].map(text => split(text, ',').map(checkPattern));
   const rules = split(values.rules, '\n').map(rule);
-  if (!read.length && !write.length && !rules.length) throw new Error(t('Name at least one resource'));
+  const set = values.set.trim();
+  if (!read.length && !write.length && !rules.length && !set) throw new Error(t('Name at least one resource or a set'));
+  if (set && !values.sub) throw new Error(t('A token for a set must name its bearer'));
   return {
     exp: Math.floor(Date.now() / 1000) + 3600 * Number(values.hours),
     sub: values.sub || undefined,
     read,
     write,
     rules: rules.length ? rules : undefined,
+    sql: set ? { set } : undefined,
   };
 }
 
@@ -105,10 +109,10 @@ function rule(line) {
 
 /** Returns the command that makes the same token. */
 function command() {
-  const { read, write, rules, sub, hours } = values;
+  const { read, write, rules, set, sub, hours } = values;
   const flags = [
     ['read', split(read, ',').join(',')], ['write', split(write, ',').join(',')],
-    ...split(rules, '\n').map(line => ['rule', line]), ['subject', sub],
+    ...split(rules, '\n').map(line => ['rule', line]), ['sql-set', set.trim()], ['subject', sub],
   ];
   return [`kissvdb token --expires ${hours}h`,
     ...flags.filter(([, value]) => value).map(([name, value]) => `--${name} ${quote(value)}`)].join(' ');
