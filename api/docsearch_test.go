@@ -32,6 +32,7 @@ func TestDocSearch(t *testing.T) {
 		`"text":"shoes","language":"english","in":{"title":0.1,"body":3}`:       hits("b a") + `,"count":2}`,
 		`"text":"shoes","language":"english","filter":{"$id":{"$ne":"a"}}`:      hits("b") + `,"count":1}`,
 		`"text":"shoes","language":"english","offset":1`:                        hits("b") + `,"count":2}`,
+		`"text":"shoes","language":"none"`:                                      hits("a") + `,"count":1}`,
 		`"text":"shoes","offset":10000`:                                         hits("") + `,"count":1}`,
 		`"text":null,"language":null,"in":null,"facets":null,"highlight":false`: hits("a b c") + `,"count":3}`,
 		`"text":"¿?","offset":1,"limit":1`:                                      hits("b") + `,"count":3}`,

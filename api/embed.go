@@ -129,6 +129,7 @@ type askBody struct {
 	filterMembers
 	Text        wire.Text         `json:"text"`
 	Language    wire.OptionalText `json:"language"`
+	TextWeight  textWeightMember  `json:"text_weight"`
 	Limit       wire.OptionalUint `json:"limit"`
 	PerDocument wire.OptionalUint `json:"per_document"`
 	Fields      fieldsMember      `json:"fields"`
@@ -159,7 +160,7 @@ func (h *embedHandlers) ask(w *response, r *request) (err error) {
 		return err
 	}
 	q := &embedding.Question{
-		Text: string(body.Text), Language: string(body.Language),
+		Text: string(body.Text), Language: string(body.Language), TextWeight: body.TextWeight.weight,
 		Limit: intOr(body.Limit, defaultAskLimit), PerDocument: intOr(body.PerDocument, 1),
 		MayEmbed: r.gates.questionLimit(r.bearer.token),
 	}

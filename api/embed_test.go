@@ -54,7 +54,7 @@ func TestEmbedAndAsk(t *testing.T) {
 	f.admin("POST", askPath, `{"text":"rinse filter","limit":1,"fields":["title"]}`).want(t, 200,
 		`{"hits":[{"id":"pumps","field":"body","passage":"Rinse the filter.","score":1.6753939,"similarity":0.87579846,`+
 			`"doc":{"title":"Pumps"},"revision":1}],"semantic":true}`)
-	f.admin("POST", askPath, `{"text":"the axle","filter":{"$id":"fans"}}`).want(t, 200,
+	f.admin("POST", askPath, `{"text":"the axle","language":"none","filter":{"$id":"fans"}}`).want(t, 200,
 		`{"hits":[{"id":"fans","field":"body","passage":"Oil the axle.\n\nDust it.","score":1.3074052,`+
 			`"similarity":0.5928368,"revision":1}],"semantic":true}`)
 	f.admin("POST", askPath, `{"text":"axle","filter":{"tenant":"c"}}`).want(t, 200, `{"hits":[],"semantic":true}`)
@@ -83,6 +83,38 @@ func TestAskByWordsAlone(t *testing.T) {
 	a := f.admin("POST", askPath, `{"text":"rinsing","language":"english"}`)
 	if !strings.Contains(a.body, "Rinse the filter.") || strings.Contains(a.body, "similarity") {
 		t.Error(a.body)
+	}
+}
+
+// ask returns the body of the response to a question.
+func (f *embedFixture) ask(members string) string {
+	f.t.Helper()
+	a := f.admin("POST", askPath, "{"+members+"}")
+	if a.status != http.StatusOK {
+		f.t.Fatalf("%s: %d %s", members, a.status, a.body)
+	}
+	return a.body
+}
+
+func TestDefaultsOfAQuestion(t *testing.T) {
+	f := newEmbedFixture(t)
+	for options, isDefault := range map[string]bool{
+		`"language":"english"`: true, `"language":null`: true, `"language":""`: true,
+		`"language":"none"`: false, `"language":"german"`: false,
+		`"text_weight":0.5`: true, `"text_weight":null`: true, `"text_weight":0.25`: false, `"text_weight":0`: false,
+	} {
+		const text = `"text":"rinsing the filters"`
+		if got, plain := f.ask(text+","+options), f.ask(text); (got == plain) != isDefault {
+			t.Errorf("with %s, the answer is %s, and without it %s", options, got, plain)
+		}
+	}
+
+	f.provider.Fail(embeddingtest.Faults{Status: 500})
+	for _, options := range []string{`"language":"none"`, `"text_weight":0`, `"text_weight":1`} {
+		const text = `"text":"oiling the axle"`
+		if got, plain := f.ask(text+","+options), f.ask(text); got != plain || !strings.Contains(got, "Oil the axle.") {
+			t.Errorf("without a vector and with %s, the answer is %s, want %s", options, got, plain)
+		}
 	}
 }
 
@@ -135,6 +167,9 @@ func TestEmbedRefusals(t *testing.T) {
 		{"DELETE", embedPath + "?id=pumps", "", 400, "id"},
 		{"PUT", embedPath, `{"model":"m","fields":["a"],"title_field":"$id"}`, 400, "title_field"},
 		{"POST", askPath, `{"text":"a","language":"klingon"}`, 400, "english"},
+		{"POST", askPath, `{"text":"a","text_weight":-0.1}`, 400, "text_weight must be a number from 0 to 1"},
+		{"POST", askPath, `{"text":"a","text_weight":1.1}`, 400, "text_weight must be a number from 0 to 1"},
+		{"POST", askPath, `{"text":"a","text_weight":"0"}`, 400, "text_weight must be a number from 0 to 1"},
 		{"POST", askPath, `{}`, 422, "text is missing"},
 		{"POST", askPath, `{"text":" "}`, 400, "text is empty"},
 		{"POST", askPath, `{"text":"` + strings.Repeat("a", 4097) + `"}`, 400, "4096"},

@@ -285,6 +285,26 @@ func TestPublicQuestions(t *testing.T) {
 	}
 }
 
+func TestQuestionOverTheLimitIgnoresWeightAndDefaultLanguage(t *testing.T) {
+	t.Parallel()
+	f := newGateFixture(t, func(c *Config) { c.PublicQuestions = 0.0001 })
+	f.setGate("SELECT TRUE AS filter")
+	f.post(helpAskPath, pumpQuestion).has(t, 200, `"semantic":true`)
+
+	const text = `{"text":"rinsing the secrets"`
+	plain := f.post(helpAskPath, text+"}")
+	plain.has(t, 200, "Rinse the pump.")
+	for options, isSame := range map[string]bool{
+		`"language":"none"`: true, `"text_weight":0`: true, `"text_weight":1`: true, `"language":"english"`: false,
+	} {
+		got := f.post(helpAskPath, text+","+options+"}")
+		got.has(t, 200, `"semantic":false`)
+		if (got.body == plain.body) != isSame {
+			t.Errorf("with %s, the answer is %s, and without it %s", options, got.body, plain.body)
+		}
+	}
+}
+
 func TestGatesAreChargedToTheirCallers(t *testing.T) {
 	t.Parallel()
 	f := newGateFixture(t, nil)

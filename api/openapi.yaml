@@ -1026,9 +1026,11 @@ paths:
       description: |
         Ranks the passages of an embedded collection by meaning and by words. Every hit is true at `Kiss-Offset`: its document exists, has
         that passage, and matches the filter and the token's rules. A passage may be missing until the collection's status is `ready`.
+        The default `language` is `english`.
 
-        If the provider fails, needs more than two seconds, or answers with another model, the passages are ranked by words alone. A
-        collection without a setting gets 404. The other methods on this path access the document with the id `ask`.
+        If the provider fails, needs more than two seconds, or answers with another model, the passages are ranked by words alone, and
+        the default `language` is `none`. A collection without a setting gets 404. The other methods on this path access the document
+        with the id `ask`.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -4656,8 +4658,8 @@ components:
     Language:
       type: string
       nullable: true
-      description: Also match other forms of the words, and omit the stop words of this language.
-      enum: [arabic, danish, dutch, english, finnish, french, german, hungarian, irish, italian, norwegian, portuguese, romanian, russian, spanish, swedish, tamil, turkish, null]
+      description: Also match other forms of the words, and omit the stop words of this language. `none` does neither.
+      enum: [arabic, danish, dutch, english, finnish, french, german, hungarian, irish, italian, norwegian, portuguese, romanian, russian, spanish, swedish, tamil, turkish, none, null]
     FieldWeights:
       type: object
       nullable: true
@@ -4742,6 +4744,15 @@ components:
       properties:
         text: {type: string, minLength: 1, description: The question of at most 4 KiB. It is sent to the provider. It has no operators.}
         language: {$ref: '#/components/schemas/Language'}
+        text_weight:
+          type: number
+          format: double
+          minimum: 0
+          maximum: 1
+          nullable: true
+          description: |
+            The share w of the words, 0.5 by default. The score adds up to 2w for the words, and up to 2(1 - w) for the meaning. With 0, the
+            passages are ranked by meaning alone. It is ignored if `semantic` is false.
         filter: {type: object, additionalProperties: true, nullable: true, description: Only documents that match. It may use `$id` and the setting's `filter_fields`.}
         filters: {type: object, additionalProperties: true, description: The same as filter., nullable: true}
         limit: {type: integer, format: int, minimum: 1, maximum: 100, nullable: true, description: The default is 5.}
@@ -4760,7 +4771,7 @@ components:
               id: {type: string, description: The id of the document.}
               field: {type: string, description: The path of the field that has the passage.}
               passage: {type: string}
-              score: {type: number, format: double, description: The sum of the scaled scores for meaning and for words. It compares only the hits of one answer.}
+              score: {type: number, format: double, description: The weighted sum of the scaled scores for meaning and for words. It compares only the hits of one answer.}
               similarity: {type: number, format: double, description: The cosine between the passage and the question. Absent if `semantic` is false.}
               doc: {type: object, additionalProperties: true, description: Absent without `fields`.}
               revision: {type: integer, format: int64}

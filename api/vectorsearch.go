@@ -243,6 +243,17 @@ func decodeMinScore(v jsontext.Value) (*float64, error) {
 	return &f, nil
 }
 
+// textWeightMember is the member text_weight of a body. Its weight is nil if the member is missing or null.
+type textWeightMember struct{ weight *float64 }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *textWeightMember) UnmarshalJSON(v []byte) (err error) {
+	if !wire.IsNull(v) {
+		m.weight, err = decodeTextWeight(v)
+	}
+	return err
+}
+
 func decodeTextWeight(v jsontext.Value) (*float64, error) {
 	weight, err := strconv.ParseFloat(string(v), 64)
 	if err != nil || weight < 0 || weight > 1 {

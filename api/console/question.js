@@ -33,7 +33,7 @@ export function questionBox(page, collection, count, changed) {
     page.set({ question: text.value.trim() });
     changed();
   };
-  const language = languageMenu(page, 'question_language', t('No language'), () => {
+  const language = languageMenu(page, 'question_language', { '': t('Default language'), none: t('No language') }, () => {
     page.set({ question_language: language.value });
     if (question()) changed();
   });

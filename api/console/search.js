@@ -37,14 +37,15 @@ export function syntaxCheckbox(page, onchange) {
  * Creates the menu that chooses the `language` of a search or a question.
  * @param {import('./console.js').Page} page
  * @param {string} name the parameter of the URL that holds the choice
- * @param {string} none the label of the option without a language
+ * @param {Record<string, string>} first the labels of the options before the languages, by their values
  * @param {() => void} onchange
  */
-export function languageMenu(page, name, none, onchange) {
+export function languageMenu(page, name, first, onchange) {
   const names = new Intl.DisplayNames(language, { type: 'language' });
   const options = Object.entries(LANGUAGES).map(([value, code]) => h('option', { value }, names.of(code)));
   const select = h('select', { name, 'aria-label': t('Language'), onchange },
-    h('option', { value: '' }, none), ...options.sort((a, b) => a.text.localeCompare(b.text, language)));
+    ...Object.entries(first).map(([value, label]) => h('option', { value }, label)),
+    ...options.sort((a, b) => a.text.localeCompare(b.text, language)));
   select.value = page.params.get(name) ?? '';
   return select;
 }
@@ -81,7 +82,7 @@ export function searchBox(page, collection, sample, count, changed) {
   const fields = input(t('Facets: brand, tags'), {
     name: 'facets', value: page.params.get('facets') ?? '', onchange: update,
   });
-  const select = languageMenu(page, 'language', t('Exact words'), update);
+  const select = languageMenu(page, 'language', { '': t('Exact words') }, update);
   const facets = h('div', { class: 'facets', tabindex: -1 });
 
   const active = () => !!(text.value.trim() || fields.value.trim() || chosen.length);

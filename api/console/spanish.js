@@ -152,6 +152,7 @@ export const spanish = {
   'Facets: brand, tags': 'Facetas: marca, etiquetas',
   'Exact words': 'Palabras exactas',
   'Ask a question': 'Haga una pregunta',
+  'Default language': 'Idioma predeterminado',
   'No language': 'Sin idioma',
   'Ask': 'Preguntar',
   'Passages: {count}': 'Pasajes: {count}',

@@ -79,6 +79,9 @@ func TestConsolePassages(t *testing.T) {
 	p.Eval("{ const menu = document.querySelector('.question select'); menu.value = 'english'; menu.dispatchEvent(new Event('change')); }")
 	p.WaitForText(".rows .passage", "Close the door.")
 	p.Expect("document.querySelectorAll('.answer small').length", "0")
+	p.Eval("{ const menu = document.querySelector('.question select'); menu.value = 'none'; menu.dispatchEvent(new Event('change')); }")
+	p.WaitForText(".count", "Passages: 0")
+	p.Expect("document.querySelector('.question select').selectedOptions[0].text", "No language")
 	p.check(c.Nodes())
 }
 

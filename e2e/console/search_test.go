@@ -56,7 +56,8 @@ func (p console) search() {
 	}
 	offered := strings.Fields(p.Eval("[...document.querySelectorAll('.search option')].map(option => option.value).join(' ')"))
 	slices.Sort(offered)
-	known := slices.DeleteFunc(spec.Components.Schemas["Language"].Value.Enum, func(name any) bool { return name == nil })
+	// The menu's first option, which has no value, stands for both null and none.
+	known := slices.DeleteFunc(spec.Components.Schemas["Language"].Value.Enum, func(name any) bool { return name == nil || name == "none" })
 	if fmt.Sprint(offered) != fmt.Sprint(known) {
 		p.T().Errorf("the languages are %v, want %v", offered, known)
 	}

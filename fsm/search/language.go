@@ -67,14 +67,14 @@ func Languages() []string {
 	return names
 }
 
-// languageNamed returns the language with the given name, or nil if name is empty.
+// languageNamed returns the language with the given name, or nil if name is empty or "none".
 func languageNamed(name string) (*language, error) {
-	if name == "" {
+	if name == "" || name == "none" {
 		return nil, nil
 	}
 	i := slices.IndexFunc(languages, func(l language) bool { return l.name == name })
 	if i < 0 {
-		return nil, invalid("language %.60q is unknown; it must be one of %s", name, strings.Join(Languages(), ", "))
+		return nil, invalid("language %.60q is unknown; it must be none or one of %s", name, strings.Join(Languages(), ", "))
 	}
 	return &languages[i], nil
 }

@@ -31,7 +31,7 @@ const (
 
 // Options says how to search for a text.
 type Options struct {
-	// Language selects the stemmer and the stop words. If it is empty, neither is used.
+	// Language selects the stemmer and the stop words. If it is empty or "none", neither is used.
 	Language string
 	// Weights maps the path of each field to search to its weight. Nil means that all strings are searched.
 	Weights map[string]float64

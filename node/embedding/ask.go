@@ -10,7 +10,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node"
@@ -23,13 +22,11 @@ const (
 	firstDepth = 100
 )
 
-// wordWeights names the parts of a passage's metadata in which the words of a question are searched.
-var wordWeights = map[string]float64{"title": 1, "text": 1}
-
 // Question asks for the passages that fit a text best.
 type Question struct {
 	Text        string
-	Language    string         // selects stems and stop words, as in search.Options
+	Language    string         // selects stems and stop words, as in search.Options; see defaultLanguage
+	TextWeight  *float64       // the share of the words in the score, from 0 to 1; nil means evenWeight
 	Filter      *filter.Filter // selects documents; nil selects all
 	Limit       int
 	PerDocument int // the maximum number of hits from one document
@@ -78,9 +75,12 @@ func (s *Service) Ask(ctx context.Context, collection string, q *Question, r nod
 		began := time.Now()
 		waiting, cancel := context.WithTimeout(ctx, min(patience, timeLeft(ctx)*3/4))
 		if q.MayEmbed == nil || q.MayEmbed() {
-			in.query.Vector = s.questionVector(waiting, in.index, q.Text)
+			err = in.setVector(s.questionVector(waiting, in.index, q.Text))
 		}
 		cancel()
+		if err != nil {
+			return nil, err
+		}
 		patience -= time.Since(began)
 		if answer, err := s.answer(ctx, in, r); answer != nil || err != nil {
 			return answer, err
@@ -173,7 +173,7 @@ func newInquiry(x *index, q *Question) (*inquiry, error) {
 	if err := x.checkFilter("the filter", q.Filter); err != nil {
 		return nil, err
 	}
-	words, err := search.Parse(q.Text, search.Options{Language: q.Language, Weights: wordWeights, Plain: true})
+	words, err := parseWords(q.Text, q.Language)
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +242,7 @@ func (in *inquiry) rank(ctx context.Context) ([]Hit, error) {
 		if err != nil {
 			return nil, err
 		}
-		hits, err := in.pick(ctx, combine(found, query.K))
+		hits, err := in.pick(ctx, combine(found, query.K, in.textWeight()))
 		if err != nil || len(hits) == in.Limit || max(len(found.Nearest), len(found.Relevant)) < query.K {
 			return hits, err
 		}

@@ -17,12 +17,13 @@ type scoredPassage struct {
 	score float64
 }
 
-// combine merges two rankings of at most depth passages into one, best first. Each ranking adds from 0 to 1 to the
-// score of a passage. docs/decisions/0057-embedding.md gives the reasons for the formula.
-func combine(found vector.Candidates, depth int) []scoredPassage {
+// combine merges two rankings of at most depth passages into one, best first. A passage scores from 0 to 2, of which
+// textWeight is the share of the words. docs/decisions/0057-embedding.md gives the reasons for the formula.
+func combine(found vector.Candidates, depth int, textWeight float64) []scoredPassage {
 	passages := make([]scoredPassage, 0, len(found.Nearest)+len(found.Relevant))
 	places := make(map[string]int, len(found.Nearest))
 	meaning, words := meaningScale(found.Nearest), wordScale(found.Relevant, depth)
+	meaning.top, words.top = 2*(1-textWeight), 2*textWeight
 	for i := range found.Nearest {
 		c := &found.Nearest[i]
 		places[c.ID] = i
@@ -45,10 +46,10 @@ func combine(found vector.Candidates, depth int) []scoredPassage {
 	return passages
 }
 
-// scale maps the scores of one ranking to the range from 0 to 1.
-type scale struct{ low, width float64 }
+// scale maps the scores of one ranking to the range from 0 to top.
+type scale struct{ low, width, top float64 }
 
-func (s scale) of(score float64) float64 { return min(max(score-s.low, 0)/s.width, 1) }
+func (s scale) of(score float64) float64 { return s.top * min(max(score-s.low, 0)/s.width, 1) }
 
 // meaningScale stretches the cosines of a ranking, because each model has a range of its own. Among few passages, a
 // narrow range rather means that the model cannot tell them apart, so it is stretched less.
@@ -57,7 +58,7 @@ func meaningScale(nearest []vector.Candidate) scale {
 		return scale{width: 1}
 	}
 	first, last := nearest[0].Similarity, nearest[len(nearest)-1].Similarity
-	return scale{last, max(first-last, 1/float64(len(nearest)))}
+	return scale{low: last, width: max(first-last, 1/float64(len(nearest)))}
 }
 
 // wordScale begins at the score of the best passage that the ranking may have left out.
@@ -69,5 +70,5 @@ func wordScale(relevant []vector.Candidate, depth int) scale {
 	if len(relevant) == depth {
 		last = relevant[depth-1].Relevance
 	}
-	return scale{last, max(first-last, strongRelevance)}
+	return scale{low: last, width: max(first-last, strongRelevance)}
 }

@@ -32,7 +32,7 @@ func TestCombine(t *testing.T) {
 	} {
 		match := c.nearest[c.place]
 		match.Relevance = c.relevance
-		got := combine(vector.Candidates{Nearest: c.nearest, Relevant: []vector.Candidate{match}}, firstDepth)
+		got := combine(vector.Candidates{Nearest: c.nearest, Relevant: []vector.Candidate{match}}, firstDepth, evenWeight)
 		if len(got) != len(c.nearest) || got[0].ID != c.want {
 			t.Errorf("%s: the first of %d passages is %s, want %s", name, len(got), got[0].ID, c.want)
 		}
@@ -45,10 +45,28 @@ func TestCombineKeepsPassagesOfOneRanking(t *testing.T) {
 		Relevant: []vector.Candidate{{ID: "far", Similarity: -0.5, Relevance: 20}, {ID: "last", Relevance: 2}},
 	}
 	var got []string
-	for _, p := range combine(found, 2) {
+	for _, p := range combine(found, 2, evenWeight) {
 		got = append(got, fmt.Sprint(p.ID, " ", p.score))
 	}
 	if want := []string{"0 1", "far 1", "1 0", "last 0"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCombineWeighsTheRankings(t *testing.T) {
+	found := vector.Candidates{
+		Nearest:  ranking(2, 0.9, 0.1),
+		Relevant: []vector.Candidate{{ID: "1", Similarity: 0.1, Relevance: 20}},
+	}
+	for weight, want := range map[float64][]string{
+		0: {"0 2", "1 0"}, 0.25: {"0 1.5", "1 0.5"}, 0.5: {"0 1", "1 1"}, 1: {"1 2", "0 0"},
+	} {
+		var got []string
+		for _, p := range combine(found, firstDepth, weight) {
+			got = append(got, fmt.Sprint(p.ID, " ", p.score))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("with the weight %v, got %q, want %q", weight, got, want)
+		}
 	}
 }

@@ -58,6 +58,22 @@ func TestOtherTenantsDoNotAffectScores(t *testing.T) {
 	}
 }
 
+// TestMeaningAloneIgnoresTheWords lets one document fill the first ranking by meaning. The second hit must be the next
+// nearest passage, and not one that only has a rare word of the question in another form.
+func TestMeaningAloneIgnoresTheWords(t *testing.T) {
+	f := newFixture(t, nil)
+	f.put("long", "a", paragraphs("pumps", firstDepth+20)...)
+	f.put("near", "a", "about x y z")
+	f.put("far", "a", "rattled")
+	f.ready()
+	q := &Question{Text: "All about pumps rattling", TextWeight: new(0.0), Limit: 2, PerDocument: 1}
+	answer, err := f.Ask(f.ctx, "c", q, node.Read{})
+	f.must(nil, err)
+	if len(answer.Hits) != 2 || answer.Hits[1].Passage != "about x y z" {
+		t.Errorf("the hits are %+v", answer.Hits)
+	}
+}
+
 // TestUndoneChangeIsNotReady covers a builder that has seen a delete, but has not yet removed the passage.
 func TestUndoneChangeIsNotReady(t *testing.T) {
 	f := newFixture(t, nil)
