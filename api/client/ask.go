@@ -18,8 +18,12 @@ type Question struct {
 	PerDocument int `json:"per_document,omitzero"`
 	// Fields lists the fields of the documents to return. Nil returns none.
 	Fields []string `json:"fields,omitzero"`
-	// Language, such as "english", selects the rules for stemming and stop words.
+	// Language, such as "german", selects the rules for stemming and stop words, and "none" turns them off. If it is
+	// empty, a Semantic answer uses "english".
 	Language string `json:"language,omitzero"`
+	// TextWeight is the share of the words in the score, from 0 to 1. Nil means 0.5, and 0 ranks by meaning alone. It
+	// is ignored if the answer is not Semantic.
+	TextWeight *float64 `json:"text_weight,omitzero"`
 }
 
 // An Answer holds the passages that best match a [Question].

@@ -208,7 +208,7 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 	case "doc.ask":
 		return docs.Ask(c.ctx, client.Question{
 			Text: a.Text, Filter: a.Filter, Limit: *cmp.Or(a.Limit, new(0)), PerDocument: a.PerDocument, Fields: a.Fields,
-			Language: a.Language,
+			Language: a.Language, TextWeight: a.TextWeight,
 		})
 	case "doc.set_embedding":
 		a.Embedding.Fields = a.Fields

@@ -1175,9 +1175,15 @@ export type Question = {
      */
     fields?: string[] | undefined;
     /**
-     * such as `english`, for stemming and stop words
+     * such as `german`, for stemming and stop words, or `none`; `english` by default if the
+     * answer is `semantic`
      */
     language?: string | undefined;
+    /**
+     * the share of the words in the score, from 0 to 1; 0.5 by default, and 0 ranks by
+     * meaning alone; ignored if the answer is not `semantic`
+     */
+    text_weight?: number | undefined;
 };
 /**
  * `similarity` is the cosine between the passage and the question; it is missing if the

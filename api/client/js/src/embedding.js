@@ -16,7 +16,10 @@ import { sleep, waitOptions } from './wait.js';
  * @property {number} [limit] the maximum number of hits; 5 by default
  * @property {number} [per_document] the maximum number of hits from one document; 1 by default
  * @property {string[]} [fields] the fields to return in `doc`; none by default
- * @property {string} [language] such as `english`, for stemming and stop words
+ * @property {string} [language] such as `german`, for stemming and stop words, or `none`; `english` by default if the
+ *   answer is `semantic`
+ * @property {number} [text_weight] the share of the words in the score, from 0 to 1; 0.5 by default, and 0 ranks by
+ *   meaning alone; ignored if the answer is not `semantic`
  */
 
 /**

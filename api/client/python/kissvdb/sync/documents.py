@@ -268,12 +268,17 @@ class Documents(Caller):
         per_document: Integer = 1,
         fields: Optional[Sequence[str]] = None,
         language: Optional[str] = None,
+        text_weight: Optional[Number] = None,
     ) -> Answer:
         """Return the passages that best match a question, by meaning and by words.
 
         It raises NotFound unless the collection has a setting from `set_embedding`. The filter may
         use only $id and the setting's `filter_fields`. A hit has a `doc` only if `fields` is given.
-        `language`, such as "english", selects the rules for stemming and stop words.
+
+        `language`, such as "german", selects the rules for stemming and stop words, and "none"
+        turns them off. `text_weight`, from 0 to 1, is the share of the words in the score, so 0
+        ranks by meaning alone. The defaults are "english" and 0.5. If the answer is not `semantic`,
+        the default language is "none", and the weight is ignored.
         """
         query = omit_none(
             text=text,
@@ -282,6 +287,7 @@ class Documents(Caller):
             per_document=per_document,
             fields=fields,
             language=language,
+            text_weight=text_weight,
         )
         at = path("doc", self._name, "ask")
         return read_answer(self._do(read_request(at, encode(query))))
