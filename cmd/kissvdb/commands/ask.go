@@ -14,7 +14,8 @@ import (
 type AskDocuments struct {
 	Collection  string   `arg:"" help:"Name of the collection."`
 	Text        []string `arg:"" help:"The question. With -, the standard input."`
-	Language    string   `placeholder:"LANGUAGE" help:"Find other forms of the words, and ignore stop words: english, spanish and others."`
+	Language    string   `placeholder:"LANGUAGE" help:"Find other forms of the words, and ignore stop words: spanish and others, or none. Without it, english if the question can be embedded."`
+	TextWeight  *float64 `placeholder:"WEIGHT" help:"Share of the words in the score, from 0 (meaning alone) to 1. Without it, 0.5."`
 	Filter      string   `placeholder:"JSON" help:"Only search documents that match. It may use $$id and the --filter-fields of embed set."`
 	Fields      []string `placeholder:"FIELD" help:"Fields of the documents to print too."`
 	Limit       int64    `min:"1" max:"100" default:"5" help:"How many passages to print."`
@@ -25,11 +26,14 @@ type AskDocuments struct {
 // Help returns the long text of --help.
 func (*AskDocuments) Help() string {
 	return "Ranks passages by meaning and by words. The collection needs a setting from kissvdb embed set. Example:\n\n" +
-		`  kissvdb doc ask articles 'How do I clean the pump?' --language english --per-document 3`
+		`  kissvdb doc ask articles 'How do I clean the pump?' --per-document 3`
 }
 
 // Run asks the question and prints the hits.
 func (c *AskDocuments) Run(ctx context.Context, s *Session) error {
+	if err := checkTextWeight(c.TextWeight); err != nil {
+		return err
+	}
 	text, err := s.read("<text>", strings.Join(c.Text, " "))
 	if err != nil {
 		return err
@@ -40,7 +44,7 @@ func (c *AskDocuments) Run(ctx context.Context, s *Session) error {
 	}
 	answer, err := s.Documents(c.Collection).Ask(ctx, client.Question{
 		Text: string(text), Filter: filter, Limit: int(c.Limit), PerDocument: int(c.PerDocument), Fields: c.Fields,
-		Language: c.Language,
+		Language: c.Language, TextWeight: c.TextWeight,
 	})
 	if err != nil {
 		return err

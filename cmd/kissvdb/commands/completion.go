@@ -248,7 +248,7 @@ func choices(flag *kong.Flag) []string {
 		return flag.EnumSlice()
 	}
 	if flag.Name == "language" {
-		return search.Languages()
+		return append(search.Languages(), "none")
 	}
 	if strings.Contains(flag.PlaceHolder, "|") {
 		return strings.Split(flag.PlaceHolder, "|")

@@ -69,6 +69,12 @@ func TestAskWithTitleAndLanguage(t *testing.T) {
 	run("embed set faq --model small --fields body --title-field title --wait", exitOK, "with 2 passages", "")
 	run("doc ask faq close --limit 1 -o table", exitOK, "1.000       body", "")
 	run("doc ask faq close --limit 1 -o json", exitOK, `"similarity":`, "")
+	run("doc ask faq close --text-weight 0 -o json", exitOK, `"score":2,`, "")
+	run("doc ask faq pumping --text-weight 1 --limit 1", exitOK, "pumps\t", "")
+	run("doc ask faq pumping --text-weight 1 --limit 1 --language none -o json", exitOK, `"score":0,`, "")
+	for _, weight := range []string{"-1", "1.5", "NaN"} {
+		run("doc ask faq close --text-weight="+weight, exitUsage, "", "--text-weight: must be from 0 to 1")
+	}
 	// Without the provider, only the stem of the title can match.
 	provider.Fail(embeddingtest.Faults{Status: http.StatusNotFound})
 	run("doc ask faq pumping --language english", exitOK, "pumps\t", "")

@@ -266,13 +266,21 @@ func (c *SearchVectors) hasGroupField(hit client.Hit) bool {
 	return ok
 }
 
+// checkTextWeight returns an error unless the flag --text-weight is missing or from 0 to 1.
+func checkTextWeight(weight *float64) error {
+	if weight == nil || *weight >= 0 && *weight <= 1 {
+		return nil
+	}
+	return usage.Invalid("--text-weight", "must be from 0 to 1")
+}
+
 func (c *SearchVectors) checkFlags() error {
-	validWeight := c.TextWeight == nil || *c.TextWeight >= 0 && *c.TextWeight <= 1
+	if err := checkTextWeight(c.TextWeight); err != nil {
+		return err
+	}
 	switch {
 	case (c.Vector == "") == (c.Like == ""):
 		return usage.Invalid("<vector>, --like", "give one of them")
-	case !validWeight:
-		return usage.Invalid("--text-weight", "must be from 0 to 1")
 	case c.GroupLimit > 1 && c.GroupBy == "":
 		return usage.Invalid("--group-limit", "needs --group-by")
 	case c.Text != "":

@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ type arguments struct {
 	IfRevision                  uint64
 
 	Text, Language             string
+	TextWeight                 *float64
 	Filter                     client.Filter
 	Sort, Fields               []string
 	Limit, Offset, PerDocument int
@@ -40,7 +42,9 @@ func (a *arguments) declare() map[string]argument {
 		"if_revision": integer(&a.IfRevision, 1<<53,
 			"Write only if this is the current revision. 0 means that the item must not exist."),
 		"text":     text(&a.Text, "The words or the question."),
-		"language": text(&a.Language, "A language such as english, to match other forms of the words."),
+		"language": text(&a.Language, "A language such as english, to match other forms of the words, or none."),
+		"text_weight": fraction(&a.TextWeight, "The share of the words in the ranking, by default 0.5. "+
+			"Lower it if the documents put the question in other words, but not for names or codes. 0 ranks by meaning alone."),
 		"filter": object(&a.Filter, `Conditions such as {"address.city":"Oslo","age":{"$gte":18}}. `+
 			"The operators are $eq, $ne, $gt, $gte, $lt, $lte, $in, $nin, $exists, $and, $or and $not, "+
 			"and $contains and $elemMatch for the elements of arrays. $id is the id."),
@@ -95,6 +99,9 @@ func isBlank(encoded json.RawMessage) bool {
 	}
 	return value == nil || value == false || value == 0.0 || value == ""
 }
+
+// givenAsZero reports whether an optional argument was given as the number 0.
+func (a *arguments) givenAsZero(name string) bool { return bytes.ContainsRune(a.blank[name], '0') }
 
 // checkItem returns an error unless the arguments name either a key or a document.
 func (a *arguments) checkItem() error {

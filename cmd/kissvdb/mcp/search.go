@@ -49,13 +49,18 @@ func (s *Server) search(ctx context.Context, a *arguments) (result, error) {
 func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
 	docs, r := s.Client.Documents(a.Collection), result{}
 	question := client.Question{
-		Text: a.Text, Language: a.Language, Filter: a.Filter, Fields: a.Fields,
+		Text: a.Text, Language: a.Language, TextWeight: a.textWeight(), Filter: a.Filter, Fields: a.Fields,
 		Limit: min(a.Offset+cmp.Or(a.Limit, defaultPassages), maxPassages), PerDocument: cmp.Or(a.PerDocument, maxPassages),
 	}
 	answer, err := docs.Ask(ctx, question)
-	if err != nil && strings.Contains(err.Error(), `unknown member "language"`) {
+	if isUnknownMember(err, "language") {
 		r.addNote("The language was ignored, because the cluster is too old for it.")
 		question.Language = ""
+		answer, err = docs.Ask(ctx, question)
+	}
+	if isUnknownMember(err, "text_weight") {
+		r.addNote("The text_weight was ignored, because the cluster is too old for it.")
+		question.TextWeight = nil
 		answer, err = docs.Ask(ctx, question)
 	}
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotEnabled) {
@@ -77,6 +82,21 @@ func (s *Server) ask(ctx context.Context, a *arguments) (result, error) {
 		r.addNote("No passage was found. " + s.explainNoPassage(ctx, a, answer.Semantic))
 	}
 	return r, cmp.Or(addHits(r, hits, a.Offset), s.noteSlips(ctx, a, r, documentsOf(hits)))
+}
+
+// textWeight returns the weight of a question. A weight of 0 counts, unless the application has filled in every number,
+// which shows in a limit of 0.
+func (a *arguments) textWeight() *float64 {
+	isFilledIn := a.givenAsZero("limit") || a.givenAsZero("per_document")
+	if a.givenAsZero("text_weight") && !isFilledIn {
+		return new(0.0)
+	}
+	return a.TextWeight
+}
+
+// isUnknownMember reports whether a node has refused a request because it does not know one of its members.
+func isUnknownMember(err error, name string) bool {
+	return err != nil && strings.Contains(err.Error(), `unknown member "`+name+`"`)
 }
 
 func (s *Server) explainNoPassage(ctx context.Context, a *arguments, semantic bool) string {

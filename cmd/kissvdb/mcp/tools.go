@@ -37,10 +37,10 @@ func (s *Server) tools() []*tool {
 			`"a phrase" must occur, -word must not, and wor* is a prefix. Returns 20 by default, with excerpts of long documents.`,
 	}, {
 		name: "ask", run: s.ask, required: []string{"collection", "text"},
-		optional: []string{"language", "filter", "fields", "limit", "offset", "per_document"},
+		optional: []string{"language", "filter", "fields", "limit", "offset", "per_document", "text_weight"},
 		description: "Find the passages of documents that best match a question, by meaning and by words. " +
 			"The collection needs an embedding, and the filter may use only $id and its filter_fields. " +
-			"Returns the best 5 by default and 100 at most, even if none is relevant. " +
+			"Returns the best 5 by default and 100 at most, even if none is relevant. The default language is english. " +
 			"A hit's similarity is its cosine with the question. If semantic is false, only words were compared.",
 	}, {
 		name: "query", run: s.query, required: []string{"sql"}, optional: []string{"params", "offset"},

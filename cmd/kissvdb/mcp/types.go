@@ -56,6 +56,17 @@ func integer[T int | uint64](into *T, most T, description string) argument {
 	}}
 }
 
+// fraction takes a number from 0 to 1.
+func fraction(into **float64, description string) argument {
+	declared := &schema{Type: "number", Minimum: new(0.0), Maximum: new(1.0), Description: description}
+	return argument{declared, "a number from 0 to 1", func(value json.RawMessage) bool {
+		var n float64
+		ok := decode(value, &n) && n >= 0 && n <= 1
+		*into = &n
+		return ok
+	}}
+}
+
 func object(into any, description string) argument {
 	return argument{&schema{Type: "object", Description: description}, "an object", func(value json.RawMessage) bool {
 		return value[0] == '{' && decode(value, into)

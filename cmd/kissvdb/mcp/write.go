@@ -1,7 +1,6 @@
 package mcp
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,7 +27,7 @@ func (s *Server) put(ctx context.Context, a *arguments) (result, error) {
 // isConditional reports whether a write has if_revision. The application may have filled in a 0 as a blank, but to
 // ignore it could destroy data.
 func (a *arguments) isConditional() bool {
-	return a.IfRevision != 0 || bytes.ContainsRune(a.blank["if_revision"], '0')
+	return a.IfRevision != 0 || a.givenAsZero("if_revision")
 }
 
 // explainMismatch adds advice to the error of a write whose if_revision of 0 may be a blank.
