@@ -30,6 +30,7 @@ try:
     from langchain_core.retrievers import BaseRetriever
     from langchain_core.runnables import run_in_executor
     from langchain_core.vectorstores import VectorStore
+    from yaml.representer import Representer, SafeRepresenter
 except ModuleNotFoundError as error:
     message = f"kissvdb.langchain needs the extra kissvdb[langchain]: {error}"
     raise ModuleNotFoundError(message, name=error.name) from error
@@ -121,6 +122,29 @@ class KissVDBVectorStore(VectorStore):
         store.add_texts(texts, metadatas, ids=ids, batch_size=batch_size)
         return store
 
+    @classmethod
+    def from_documents(
+        cls: Type[_Store], documents: Iterable[Document], embedding: Embeddings, **kwargs: Any
+    ) -> _Store:
+        """Like `from_texts`. The keyword `ids` takes precedence over the ids of the documents."""
+        # In langchain-core 0.3.0, the inherited method and its asynchronous twin drop the ids.
+        documents = list(documents)
+        if kwargs.get("ids") is None:
+            kwargs["ids"] = [document.id for document in documents]
+        texts = [document.page_content for document in documents]
+        metadatas = [document.metadata for document in documents]
+        return cls.from_texts(texts, embedding, metadatas, **kwargs)
+
+    @classmethod
+    async def afrom_documents(
+        cls: Type[_Store], documents: Iterable[Document], embedding: Embeddings, **kwargs: Any
+    ) -> _Store:
+        """Like `from_documents`."""
+        store: _Store = await run_in_executor(
+            None, cls.from_documents, documents, embedding, **kwargs
+        )
+        return store
+
     @property
     def embeddings(self) -> Embeddings:
         """The model that embeds texts and queries."""
@@ -146,7 +170,8 @@ class KissVDBVectorStore(VectorStore):
         texts = _as_list("texts", texts)
         given = _one_per_text("ids", ids, texts)
         names = [str(uuid4()) if id in (None, "") else _as_id(id) for id in given]
-        metas = list(map(_meta, names, texts, _one_per_text("metadatas", metadatas, texts)))
+        documents = zip(names, texts, _one_per_text("metadatas", metadatas, texts))
+        metas = [_meta(index, *document) for index, document in enumerate(documents)]
         for start in range(0, len(texts), batch_size):
             part = slice(start, start + batch_size)
             vectors = self._embedding.embed_documents(texts[part])
@@ -184,6 +209,12 @@ class KissVDBVectorStore(VectorStore):
         else:
             raise ValueError("delete needs either ids or a filter that is not empty")
         return True
+
+    async def adelete(self, ids: Optional[Iterable[Name]] = None, **kwargs: Any) -> bool:
+        """Like `delete`."""
+        # In langchain-core 0.3.0, `aindex` refuses a store that inherits this method.
+        deleted: bool = await run_in_executor(None, self.delete, ids, **kwargs)
+        return deleted
 
     def get_by_ids(self, ids: Iterable[Name], /) -> List[Document]:
         """Return the documents that exist, each once, in the order of `ids`."""
@@ -276,12 +307,14 @@ class KissVDBRetriever(BaseRetriever):
         retriever = KissVDBRetriever(client, "texts", k=3, fields=["title"])
         retriever.invoke("Where do guests park?", filter={"source": "acme"})
 
-    `k` is the `limit` of `ask`, and `filter`, `per_document`, `fields` and `language` are its other
-    options. A keyword of `invoke` replaces the retriever's option for that call.
+    `k` is the `limit` of `ask`, and `filter`, `per_document`, `fields`, `language` and
+    `text_weight` are its other options. A keyword of `invoke` replaces the retriever's option for
+    that call.
 
     Each result has a passage as its text, and the id of the passage's document. Its metadata has
     the requested `fields`, and the hit's `id`, `field`, `score`, `similarity` and `revision` unless
-    `fields` has the same name. docs/ANSWERS.md explains them.
+    `fields` has the same name. docs/ANSWERS.md explains them. Results that differ only in `score`
+    and `similarity` are equal, so `MultiQueryRetriever` keeps the first of them.
     """
 
     model_config = {"extra": "forbid"}
@@ -293,6 +326,7 @@ class KissVDBRetriever(BaseRetriever):
     per_document: int = 1
     fields: Optional[Sequence[str]] = None
     language: Optional[str] = None
+    text_weight: Optional[float] = None
 
     def __init__(self, client: Client, collection: str, **options: Any) -> None:
         _check_client(client)
@@ -302,7 +336,7 @@ class KissVDBRetriever(BaseRetriever):
     def _get_relevant_documents(
         self, query: str, *, run_manager: CallbackManagerForRetrieverRun, **kwargs: Any
     ) -> List[Document]:
-        names = ("filter", "per_document", "fields", "language")
+        names = ("filter", "per_document", "fields", "language", "text_weight")
         options = {name: kwargs.pop(name, getattr(self, name)) for name in names}
         limit = kwargs.pop("k", self.k)
         _refuse(kwargs)
@@ -393,15 +427,49 @@ def _point_filter(filter: Optional[Filter]) -> Any:
     return convert(filter, False)
 
 
-def _meta(id: str, text: str, metadata: Optional[Mapping[Any, Any]]) -> Dict[str, Any]:
-    """Return the metadata of a document's point."""
+def _meta(index: int, id: str, text: str, metadata: Optional[Mapping[Any, Any]]) -> Dict[str, Any]:
+    """Return the metadata of a document's point, or raise an error if it is not JSON.
+
+    The error also names the document's index in the call, because its id may have been generated.
+    """
+    document = f"document {id!r} at index {index}"
+    metadata = metadata or {}
     if not isinstance(text, str):
-        raise TypeError(f"a text must be a string, not {type(text).__name__}")
-    meta = {**_map_keys(_escape, metadata or {}), _TEXT_FIELD: text}
+        raise TypeError(f"{document}: a text must be a string, not {type(text).__name__}")
+    if not isinstance(metadata, Mapping):
+        raise TypeError(f"{document}: metadata must be a dict, not {type(metadata).__name__}")
+    _check_json(text, f"{document}: text")
+    _check_json(metadata, f"{document}: metadata")
+    meta = {**_map_keys(_escape, metadata), _TEXT_FIELD: text}
     if _point_id(id) != id:
         meta[_ID_FIELD] = id
-    encode(meta)  # A value that is not JSON fails before anything is embedded or written.
     return meta
+
+
+def _check_json(value: Any, name: str) -> None:
+    """Raise an error if a value cannot be stored. It names the innermost part that is at fault."""
+    refusal = _refusal(value)
+    if refusal is None:
+        return
+    if isinstance(value, (list, tuple)):
+        value = dict(enumerate(value))
+    if isinstance(value, Mapping):
+        for key, member in value.items():
+            _check_json(member, f"{name}[{key!r}]")
+            if _refusal({key: None}):
+                name += f"[{key!r}]"
+                break
+    kind = TypeError if isinstance(refusal, TypeError) else ValueError
+    raise kind(f"{name}: {refusal}") from refusal
+
+
+def _refusal(value: Any) -> Optional[Exception]:
+    """Return the reason why a value cannot be stored, if there is one."""
+    try:
+        encode(_map_keys(_escape, value))
+    except (TypeError, ValueError) as error:
+        return error
+    return None
 
 
 def _document(point: Union[Point, Hit]) -> Document:
@@ -435,10 +503,35 @@ def _unescape(key: str) -> Any:
 # Results
 
 
+class _PassageMetadata(Dict[str, Any]):
+    """The metadata of a passage. Two of them are compared without what depends on the question.
+
+    LangChain finds repeated documents by their equality, which includes their metadata. A subclass
+    of Document would not do, because LangChain and LangGraph load only the classes that they know.
+    """
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, _PassageMetadata):
+            return super().__eq__(other)
+        ignored = {"score": None, "similarity": None}
+        return {**self, **ignored} == {**other, **ignored}
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+
+# PyYAML chooses by the exact type, so it would refuse the subclass or write its name.
+SafeRepresenter.add_representer(_PassageMetadata, SafeRepresenter.represent_dict)
+Representer.add_representer(_PassageMetadata, SafeRepresenter.represent_dict)
+
+
 def _passage(hit: PassageHit, fields: Sequence[str]) -> Document:
     names = ("id", "field", "score", "similarity", "revision")
     metadata = {name: getattr(hit, name) for name in names if name not in fields}
-    return Document(id=hit.id, page_content=hit.passage, metadata={**metadata, **(hit.doc or {})})
+    document = Document(id=hit.id, page_content=hit.passage)
+    # The constructor would turn the metadata into a plain dict.
+    document.metadata = _PassageMetadata({**metadata, **(hit.doc or {})})
+    return document
 
 
 def _diverse(query: List[float], vectors: List[List[float]], k: int, weight: float) -> List[int]:
