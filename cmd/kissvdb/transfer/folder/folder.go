@@ -5,6 +5,7 @@
 //	textfile.go                  decoding a file
 //	title.go, frontmatter.go     choosing its title; the title in YAML, TOML or JSON
 //	markdown.go, hiddenblock.go  the first heading of Markdown; the comments and code that have none
+//	abridge.go                   shortening the long lines and paragraphs of Markdown
 //	rst.go                       the first heading of reStructuredText and of plain text
 package folder
 

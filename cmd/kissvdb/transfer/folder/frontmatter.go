@@ -1,10 +1,12 @@
 package folder
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -12,6 +14,9 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"go.yaml.in/yaml/v3"
 )
+
+// maxParsedTOML bounds the TOML that is parsed as a whole, since its parser needs quadratic time for many keys.
+const maxParsedTOML = 256 << 10
 
 var (
 	// frontMatter captures a block of YAML or TOML at the start of a text. As in Hugo and Zola, white space may precede it.
@@ -45,30 +50,46 @@ func cutFrontMatter(text string) (title, body string) {
 
 // titleOfYAML reads only the entry of the title if the front matter is invalid as a whole.
 func titleOfYAML(matter string) string {
-	var document yaml.Node
-	err := yaml.Unmarshal([]byte(matter), &document)
-	if err != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+	nodes, ok := parseMapping(matter)
+	if !ok {
 		return readEntry(titleEntry, matter)
 	}
 	entries := map[string]any{}
-	for pair := range slices.Chunk(document.Content[0].Content, 2) {
+	for pair := range slices.Chunk(nodes, 2) {
 		key := pair[0].Value
 		if !strings.EqualFold(key, "title") || entries[key] != nil {
 			continue
 		}
-		// A string keeps the spelling of a number such as 1.50. A list or a mapping is no title.
-		var value string
-		if pair[1].Decode(&value) == nil {
-			entries[key] = strings.ToValidUTF8(value, "")
+		if value, ok := scalarText(pair[1]); ok {
+			entries[key] = value
 		}
 	}
 	return titleAmong(entries)
 }
 
-// titleOfTOML reads only the entry of the title if the front matter is invalid as a whole.
+// parseMapping returns the keys and values of a YAML mapping in turn. It expands no aliases.
+func parseMapping(text string) (nodes []*yaml.Node, ok bool) {
+	var document yaml.Node
+	err := yaml.Unmarshal([]byte(text), &document)
+	if err != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+		return nil, false
+	}
+	return document.Content[0].Content, true
+}
+
+// scalarText keeps the spelling of a number such as 1.50. It never decodes a mapping, whose keys the decoder would
+// compare in pairs.
+func scalarText(node *yaml.Node) (text string, ok bool) {
+	if cmp.Or(node.Alias, node).Kind != yaml.ScalarNode || node.Decode(&text) != nil {
+		return "", false
+	}
+	return strings.ToValidUTF8(text, ""), true
+}
+
+// titleOfTOML reads only the entry of the title if the front matter is too large, or invalid as a whole.
 func titleOfTOML(matter string) string {
 	var entries map[string]any
-	if toml.Unmarshal([]byte(matter), &entries) == nil {
+	if len(matter) <= maxParsedTOML && toml.Unmarshal([]byte(matter), &entries) == nil {
 		return titleAmong(entries)
 	}
 	topLevel := tomlTable.Split(matter, 2)[0]
@@ -95,7 +116,9 @@ func titleAmong(entries map[string]any) string {
 			continue
 		}
 		switch value := entries[key].(type) {
-		case string, int64, float64, toml.LocalDate:
+		case float64:
+			return strconv.FormatFloat(value, 'f', -1, 64)
+		case string, int64, toml.LocalDate:
 			return fmt.Sprint(value)
 		}
 	}
@@ -108,9 +131,10 @@ func readEntry(entry *regexp.Regexp, matter string) string {
 	if match == nil {
 		return ""
 	}
-	var parsed struct{ Title string }
-	if yaml.Unmarshal([]byte("title: "+match[1]), &parsed) != nil {
-		return match[1] // A title such as "Pumps: a guide" lacks its quotes.
+	if nodes, ok := parseMapping("title: " + match[1]); ok {
+		if title, ok := scalarText(nodes[1]); ok {
+			return title
+		}
 	}
-	return strings.ToValidUTF8(parsed.Title, "")
+	return match[1] // A title such as "Pumps: a guide" lacks its quotes.
 }

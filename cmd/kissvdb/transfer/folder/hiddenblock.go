@@ -8,8 +8,8 @@ import (
 	"github.com/yuin/goldmark/text"
 )
 
-// hiddenBlocks has the first and the last line of each kind of comment or code that a Markdown text can have besides
-// fences and indented code.
+// hiddenBlocks has the first and the last line of each kind of comment, code or formula that a Markdown text can have
+// besides fences and indented code.
 var hiddenBlocks = []struct{ first, last *regexp.Regexp }{
 	{regexp.MustCompile(`^\s*<!--`), regexp.MustCompile(`-->`)},
 	{regexp.MustCompile(`(?i)^\s*<(?:pre|script|style|textarea)[\s>]`), regexp.MustCompile(`(?i)</(?:pre|script|style|textarea)>`)},
@@ -21,6 +21,8 @@ var hiddenBlocks = []struct{ first, last *regexp.Regexp }{
 	{regexp.MustCompile(`^\s*\{\{[<%]\s*highlight\b`), regexp.MustCompile(`\{\{[<%]\s*/\s*highlight\b`)},
 	// Obsidian
 	{regexp.MustCompile(`^\s*%%`), regexp.MustCompile(`%%`)},
+	// TeX
+	{regexp.MustCompile(`^\s*\$\$`), regexp.MustCompile(`\$\$`)},
 }
 
 // A hiddenBlock is one of the hiddenBlocks in a parsed text.
@@ -32,7 +34,7 @@ type hiddenBlock struct {
 // A hiddenBlockParser makes the Markdown parser skip the hiddenBlocks that have several lines.
 type hiddenBlockParser struct{}
 
-func (hiddenBlockParser) Trigger() []byte { return []byte("<{e%") }
+func (hiddenBlockParser) Trigger() []byte { return []byte("<{e%$") }
 
 func (hiddenBlockParser) Open(_ ast.Node, reader text.Reader, _ parser.Context) (ast.Node, parser.State) {
 	line, _ := reader.PeekLine()

@@ -4,23 +4,23 @@ import (
 	"cmp"
 	"path"
 	"strings"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/formats"
 )
 
-// These limits bound the time for a huge file, since the parsers need quadratic time for some texts.
 const (
-	maxFrontMatterSearch = 256 << 10
-	maxHeadingSearch     = 64 << 10 // counted from the end of the front matter
-	maxHeadingBytes      = 2 << 10  // a longer heading is no title
+	maxTitleSearch  = 1 << 20 // bounds the time for a huge file, which the nodes will probably refuse
+	maxHeadingBytes = 2 << 10 // a longer heading is no title
 )
 
 // findTitle returns the title in the front matter of a text, or else its first heading of the first level, or else
 // the file's name without its extension. That extension tells the markup of the text.
 func findTitle(text, name string) string {
-	title, body := cutFrontMatter(firstLines(text, maxFrontMatterSearch))
+	text = strings.TrimLeft(text, formats.ByteOrderMark) // Some programs add a mark to a file that has one.
+	title, body := cutFrontMatter(firstLines(text, maxTitleSearch))
 	if title = oneLine(title); title != "" {
 		return title
 	}
-	body = firstLines(body, maxHeadingSearch)
 	extension := path.Ext(name)
 	switch strings.ToLower(extension) {
 	case ".rst":

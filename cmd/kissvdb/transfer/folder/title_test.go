@@ -27,6 +27,7 @@ func TestTitleOfFrontMatter(t *testing.T) {
 
 		"---\ntitle: Pumps\n---\n# Other":                      "Pumps",
 		"\n---\ntitle: Pumps\nweight: 3\n---\n":                "Pumps",
+		"\ufeff---\ntitle: Pumps\n---\n# Other":                "Pumps",
 		"---\ntitle: >-\n  Two\n  lines\nby: Ann\n---\n":       "Two lines",
 		"---\n  by: Ann\n  title: Pumps\n---\n":                "Pumps",
 		"---\n{by: Ann, title: Pumps}\n---\n":                  "Pumps",
@@ -59,12 +60,48 @@ func TestTitleOfFrontMatter(t *testing.T) {
 	}, ".md", ".mdx", ".markdown", ".rst", ".txt")
 }
 
+func TestTitleOfLargeFrontMatter(t *testing.T) {
+	t.Parallel()
+	expectTitles(t, map[string]string{
+		"---\ntitle: Pumps\n# a remark\napi: " + strings.Repeat("eJz", 100_000) + "\n---\n": "Pumps",
+		"+++\ntitle = 'Pumps'\n" + strings.Repeat("[[parts]]\n", 30_000) + "+++\n":          "Pumps",
+		"---\n# a remark\nparts:\n" + strings.Repeat("- a seal\n", 30_000) + "---\n# Pumps": "Pumps",
+	}, ".md")
+}
+
+// TestRepeatedKeysAreNotCompared covers YAML's decoder, which makes an error for each pair of equal keys.
+func TestRepeatedKeysAreNotCompared(t *testing.T) {
+	const keys = 500
+	for _, invalid := range []string{"", "tags: [\n"} {
+		text := "---\ntitle: {" + strings.Repeat("a,", keys) + "}\n" + invalid + "---\n"
+		if allocations := testing.AllocsPerRun(1, func() { findTitle(text, "a.md") }); allocations > keys*keys/4 {
+			t.Errorf("%.20q needs %v allocations", text, allocations)
+		}
+	}
+}
+
+func TestTitleOfLargeMarkdown(t *testing.T) {
+	t.Parallel()
+	image := "![logo](data:image/png;base64," + strings.Repeat("A", 100_000) + ")"
+	prose := strings.Repeat("Some text.\n\n", 10_000)
+	expectTitles(t, map[string]string{
+		image + "\n\n# Pumps":                               "Pumps",
+		"# " + image + " Pumps":                             "Pumps",
+		prose + "# Pumps":                                   "Pumps",
+		"# [Pumps][p]\n" + prose + "[p]: a.md":              "Pumps",
+		strings.Repeat("- ", 400_000) + "a\n\n# Pumps":      "Pumps",
+		strings.Repeat("*a_ [b](\n", 100_000) + "\n# Pumps": "Pumps",
+	}, ".md")
+	expectTitles(t, map[string]string{prose + "Pumps\n=====": "Pumps"}, ".rst")
+}
+
 func TestTitleOfMarkdown(t *testing.T) {
 	t.Parallel()
 	expectTitles(t, map[string]string{
 		"{\n  \"title\": \"Pumps\"\n}\n# Other":          "Pumps",
 		"---\ntitle:\n# a remark\nby: Ann\n---\n# Pumps": "Pumps",
 		"---\n# a remark\n---\n# Pumps":                  "Pumps",
+		`{"title": 10000000}`:                            "10000000",
 		"---\n---\ntitle: Other\n\n---\n":                name,
 		"---\ntitle: Other\n\n# Pumps":                   "Pumps",
 		"\n---\n# Pumps\nText\n\n---\n":                  "Pumps",
@@ -114,6 +151,8 @@ func TestTitleIsNotInCodeOrComments(t *testing.T) {
 		"{%- comment -%}\n# Other\n{%- endcomment -%}",
 		"{{< highlight sh >}}\n# Other\n{{< /highlight >}}",
 		"%%\n# Other\n%%",
+		"$$\na\n=\nb\n$$",
+		"$$a = b$$",
 	} {
 		titles[before+"\n# Pumps"] = "Pumps"
 	}
