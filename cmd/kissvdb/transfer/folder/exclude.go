@@ -10,6 +10,7 @@ import (
 
 // An exclusion is a pattern of --exclude. Without a slash, it matches a name at any depth. Otherwise, it matches a
 // path relative to the folder, in which ** stands for any number of folders. A slash at its end is ignored.
+// A name with brackets, such as [id].md, also matches itself.
 type exclusion struct {
 	typed    string
 	elements []string // a pattern of path.Match for each element of a path, or **
@@ -86,5 +87,6 @@ func matchesStart(elements, names []string) bool {
 		return matchesStart(elements[1:], names) || matchesStart(elements, names[1:])
 	}
 	matched, _ := path.Match(elements[0], names[0]) // parseExclusions has checked the pattern.
+	matched = matched || elements[0] == names[0]
 	return matched && matchesStart(elements[1:], names[1:])
 }

@@ -26,6 +26,7 @@ func TestExclusions(t *testing.T) {
 		"x/**/*.md": "x/old/y/c.md",
 		"[!a].md":   "x/old/y/c.md",
 		"[[]id].md": "[id].md",
+		"[id].md":   "[id].md",
 		"old/y":     "",
 		"OLD":       "",
 	} {
