@@ -376,9 +376,9 @@ var testImports = map[string][]string{
 		"api/client", "api/client/clienttest", "api/client/sqldriver", "fsm/sqlite/syntax", "internal/sqltext", "node",
 	},
 	"e2e/sqlite": {
-		"api/client", "api/client/clienttest", "api/client/sqldriver", "cmd/kissvdb/commands", "cmd/kissvdb/results",
-		"e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "fsm/record", "internal/fault", "internal/sqltext",
-		"node",
+		"api/access", "api/client", "api/client/clienttest", "api/client/sqldriver", "cmd/kissvdb/commands",
+		"cmd/kissvdb/results", "e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "fsm/record", "internal/fault",
+		"internal/sqltext", "internal/task", "node",
 	},
 	"e2e/thirdparty/langchain":  {"e2e/harness", "e2e/harness/release", "e2e/thirdparty"},
 	"e2e/thirdparty/mcp":        {"e2e/harness", "e2e/thirdparty", "node/embedding/embeddingtest"},

@@ -1,6 +1,6 @@
 package main
 
-// setMutations break the guarantees of statement sets.
+// setMutations break the guarantees of statement sets and their gates.
 var setMutations = []mutation{
 	{
 		name:   "call-unguarded",
@@ -17,5 +17,13 @@ var setMutations = []mutation{
 		old:    "if !ok || !refusedByGuard(&res) {",
 		new:    "if !ok || res.Replayed {",
 		by:     simulation, says: "is there 2 times|is there 3 times",
+	},
+	{
+		name:   "gate-before-read",
+		breaks: "a gate and its read have the same offset",
+		file:   "node/gate.go",
+		old:    "reader, offset, err := s.readerBeside(ctx, fn)",
+		new:    "defer n.view(ctx, fn); reader, offset, err := s.reader(ctx)",
+		by:     test("e2e/sqlite", "TestGatesAgainstRules"), says: "the gate differs from the rule",
 	},
 }

@@ -1,5 +1,5 @@
-// Package sqlite tests the SQL database of a cluster: failovers, transactions whose clients have died, statement sets, and
-// rebuilds of tables through every client.
+// Package sqlite tests the SQL database of a cluster: failovers, transactions whose clients have died, statement sets,
+// gates, and rebuilds of tables through every client.
 package sqlite
 
 import (
