@@ -9,9 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
-
-	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
@@ -30,7 +27,8 @@ func callText(version int) string {
 func setTables() []string {
 	return []string{
 		"CREATE TABLE kissvdb_statements AS SELECT 'app' AS set_name, 'add' AS name, '' AS sql " +
-			"UNION ALL SELECT 'site', 'accounts', '" + selectAccounts + "'",
+			"UNION ALL SELECT 'site', 'accounts', '" + selectAccounts + "' " +
+			fmt.Sprintf("UNION ALL SELECT 'app', 'may_read', CAST(x'%x' AS TEXT)", gateText),
 		"CREATE VIEW texts AS SELECT sql FROM kissvdb_statements",
 		"CREATE TRIGGER replaces INSTEAD OF INSERT ON texts BEGIN " +
 			"UPDATE kissvdb_statements SET sql = new.sql WHERE name = 'add'; END",
@@ -42,9 +40,7 @@ func setTables() []string {
 func (r *run) startCalls(ctx context.Context, working *sync.WaitGroup) (err error) {
 	caller := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
 	deployer := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
-	claims := access.Claims{SQL: access.SQLClaim{Set: "app"}}
-	claims.Subject, claims.ExpiresAt = "ann", jwt.NewNumericDate(time.Now().Add(r.Duration+time.Hour))
-	if caller.token, err = access.Sign(apiKey, claims); err != nil {
+	if caller.token, err = setToken("ann", r.Duration+time.Hour); err != nil {
 		return err
 	}
 	working.Go(func() { r.fail(caller.repeat(ctx, caller.call)) })

@@ -44,7 +44,7 @@ func tables(bulkRows int) (all []client.Statement) {
 			DELETE FROM sorted;
 			INSERT INTO sorted SELECT x, row_number() OVER (ORDER BY x, id) FROM bulk UNION SELECT x || x, 0 FROM bulk ORDER BY 1;
 		END`,
-	}, ledgerTables, setTables()) {
+	}, ledgerTables, setTables(), gateTables()) {
 		all = append(all, client.Statement{SQL: sql})
 	}
 	return all

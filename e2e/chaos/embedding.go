@@ -116,19 +116,25 @@ func (l *librarian) edit(ctx context.Context) (err error) {
 	return err
 }
 
-// ask records the answer to a question, which a filter or the rule of a token may limit to one tenant.
+// ask records the answer to a question, which a filter, the rule of a token or a gate may limit to one tenant.
 func (l *librarian) ask(ctx context.Context) (err error) {
 	node, answer := *l.ledger.node(), &check.Answer{Question: l.title() + " " + l.paragraph()}
 	body := map[string]any{
 		"text": answer.Question, "limit": 20, "per_document": 3, "language": choose(l.random, "", "english"),
 	}
-	switch l.random.IntN(3) {
+	switch l.random.IntN(4) {
 	case 0:
 		answer.Tenant = l.tenant()
 		body["filter"] = map[string]string{"tenant": answer.Tenant}
 	case 1:
 		answer.Tenant = l.tenant()
 		node.Key = tenantToken(answer.Tenant)
+	case 2:
+		answer.Tenant = l.tenant()
+		node.Header = http.Header{"Kiss-Min-Offset": {fmt.Sprint(prepared)}}
+		if node.Key, err = setToken(answer.Tenant, time.Hour); err != nil {
+			return err
+		}
 	}
 	op := check.Op{Client: l.id, Call: l.history.Now(), Outcome: check.Done, Read: &check.Read{Answer: answer}}
 	if op.Offset, err = node.Do(ctx, http.MethodPost, articlesPath+"ask", body, answer); err == nil {

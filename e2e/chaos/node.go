@@ -18,6 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/e2e/check"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/node"
@@ -218,7 +219,8 @@ func (s *server) serve(ctx, abort context.Context) error {
 		RequestTimeout: 10 * time.Second,
 		MaxBodyBytes:   largestWrite, MaxJSONBytes: largestWrite, MaxKeyLen: 512, MaxCollectionLen: 64, MaxIDLen: 128,
 		MaxVectorDim: 4096, MaxK: 256, MaxStateBatch: 256, MaxVectorBatch: 256, MaxDocFind: 100,
-		EmbedURL: s.provider, EmbedDial: s.dial,
+		GatedCollections: []string{rooms, check.Articles},
+		EmbedURL:         s.provider, EmbedDial: s.dial,
 		Version: "chaos", Logger: s.node.Logger, Tracer: s.node.Tracer,
 	}, n)
 	served := make(chan error, 1)

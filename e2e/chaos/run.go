@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -181,7 +182,7 @@ func (r *run) startClients(ctx context.Context, working *sync.WaitGroup) error {
 		w := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
 		working.Go(func() { r.fail(w.storeLargeRows(ctx)) })
 	}
-	return r.startCalls(ctx, working)
+	return errors.Join(r.startCalls(ctx, working), r.startGuests(ctx, working))
 }
 
 // prepare creates the SQL tables and the vector collection that the clients use.
