@@ -74,7 +74,8 @@ func openPrimary(dir string) (*primary, error) {
 		APIKey: grammar.APIKey, RequestTimeout: patience, Logger: p.log.logger(), EmbedURL: p.provider.URL,
 		MaxBodyBytes: 16 << 20, MaxJSONBytes: 1 << 20, MaxKeyLen: 512, MaxCollectionLen: 64, MaxIDLen: 128,
 		MaxVectorDim: 4096, MaxK: 256, MaxStateBatch: 256, MaxVectorBatch: 256, MaxDocFind: maxFind,
-		Public: &api.Public{Set: "app", Rate: access.Rate{Streams: 1000}},
+		Public:           &api.Public{Set: "app", Rate: access.Rate{Streams: 1000}},
+		GatedCollections: gatedCollections, PublicQuestions: 1e6,
 	}, p.node)
 	return p, nil
 }

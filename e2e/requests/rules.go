@@ -12,14 +12,15 @@ import (
 )
 
 // ruleOracle checks that the access rules in tokens are enforced. A user with a write rule may write only
-// that user's own items, and a read-only user must not change anything. A visitor may only call queries.
+// that user's own items, and a read-only user must not change anything. A visitor may only call queries,
+// and read through a gate.
 func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
 	if req.Bearer == "key" {
 		return nil, nil
 	}
 	before := r.primary.node.Offset()
 	return func(res *response) error {
-		if req.Bearer == grammar.Visitor && res.Code == http.StatusOK && !isForVisitors(req) {
+		if req.Bearer == grammar.Visitor && res.Code == http.StatusOK && !isForVisitors(req) && !isGatedRead(req) {
 			return fail("a visitor has been served", "%s", res)
 		}
 		if r.primary.node.Offset() == before {

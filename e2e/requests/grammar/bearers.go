@@ -1,6 +1,7 @@
 package grammar
 
 import (
+	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -22,11 +23,16 @@ const Unruled = "w"
 // Visitor is the user who sends no credential. The set "app" is public on the nodes that get such requests.
 const Visitor = "visitor"
 
+// Guest is the user who has no grant, and reads documents through the gate of the set "app".
+const Guest = "guest"
+
 // Token returns the credential of the user named bearer:
 //
 //   - The user "key" gets APIKey, and Visitor gets "".
 //   - A user in Owners gets a token that may write keys, SQL, the collection Unruled, and the user's own items.
 //     It may also call the statement set "app".
+//   - Guest gets a token that may only call the statement set "app".
+//   - A user whose name is a filter in JSON gets a token that may only read the items that match it.
 //   - Any other user gets a token that may only read the items of the user "ann".
 func Token(bearer string, rate access.Rate) (string, error) {
 	switch bearer {
@@ -37,7 +43,14 @@ func Token(bearer string, rate access.Rate) (string, error) {
 	}
 	claims := access.Claims{Rate: rate}
 	claims.Subject, claims.ExpiresAt = bearer, jwt.NewNumericDate(time.Now().AddDate(1, 0, 0))
+	if bearer == Guest {
+		claims.SQL.Set = "app"
+		return access.Sign(APIKey, claims)
+	}
 	allow, where := []string{"read"}, `{"owner":"ann"}`
+	if strings.HasPrefix(bearer, "{") {
+		where = bearer
+	}
 	if path, ok := Owners[bearer]; ok {
 		claims.Write = []string{"state/*", "sql", "doc/" + Unruled, "vector/" + Unruled}
 		claims.SQL.Set = "app"
