@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -320,9 +321,9 @@ func TestGatesAreChargedToTheirCallers(t *testing.T) {
 
 func TestGateOfAVisitorEnds(t *testing.T) {
 	t.Parallel()
-	f := newGateFixture(t, nil)
+	f := newGateFixture(t, func(c *Config) { c.RequestTimeout = time.Minute })
 	f.setGate("SELECT sum(length(hex(zeroblob(100000 + value % 2)))) AS filter FROM generate_series(1, 1e9)")
-	if a := f.send(gatedReads[0], nil); a.status == 200 || !strings.Contains(a.body, "1s") {
+	if a := f.send(gatedReads[0], nil); a.status == 200 || !strings.Contains(a.body, " 1s") {
 		t.Errorf("got %d %s", a.status, a.body)
 	}
 }

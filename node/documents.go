@@ -131,9 +131,7 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 	reader, offset, built, err := d.orderedReader(turn, collection, q, r, clock)
 	if err == nil && built != nil {
 		// Wait for the index that is being built, because scanning now would only delay the build.
-		turn.End()
-		awaitIndex(ctx, built)
-		if turn, err = d.n.awaitScanTurn(ctx, r.scoped(kind), r.Meter); err != nil {
+		if turn, err = d.n.awaitBuild(ctx, turn, built, r.scoped(kind), r.Meter); err != nil {
 			return Found{}, err
 		}
 		defer turn.End()

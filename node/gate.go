@@ -38,10 +38,13 @@ func (n *Node) scopedView(ctx context.Context, r Read, fn func(*fsm.View)) (*fil
 		if err == nil {
 			res, err = reader.Query(ctx, &sqlite.Query{SQLStatement: q})
 		}
-		if err != nil {
-			return res, s.fault(ctx, err)
+		switch {
+		case err == nil:
+			return res, nil
+		case visitorTimeIsUp(ctx):
+			return res, errVisitorTime
 		}
-		return res, nil
+		return res, s.fault(ctx, err)
 	})
 	if err != nil {
 		return nil, scanFault(err).At(offset)

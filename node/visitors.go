@@ -15,7 +15,8 @@ import (
 // also the time after which a visitor's scan of documents ends.
 const visitorTime = time.Second
 
-var errVisitorTime = fault.New(fault.Overloaded, "a search without a credential ends after %v: narrow it, or sign in", visitorTime)
+var errVisitorTime = fault.New(fault.Overloaded,
+	"a read of documents without a credential ends after %v: try again, narrow it, or sign in", visitorTime)
 
 // A Crowd admits the queries and scans of all visitors, so that they cannot take more of the node than one user. The caller
 // must call leave with its running time.
@@ -48,6 +49,24 @@ func (n *Node) awaitScanTurn(ctx context.Context, kind admission.Kind, m Meter) 
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, visitorTime, errVisitorTime)
 	return &visitorTurn{Context: limited, cancel: cancel, turn: turn, leaveCrowd: leaveCrowd}, nil
+}
+
+// awaitBuild waits for an index that the read in turn needs, and returns the turn in which that read continues. A visitor
+// keeps its turn, because anybody can start a build, and only the time of a turn counts for the Crowd.
+func (n *Node) awaitBuild(
+	ctx context.Context, turn scanTurn, built <-chan struct{}, kind admission.Kind, m Meter,
+) (scanTurn, error) {
+	if _, isVisitor := turn.(*visitorTurn); !isVisitor {
+		turn.End()
+		awaitIndex(ctx, built)
+		return n.awaitScanTurn(ctx, kind, m)
+	}
+	select {
+	case <-built:
+		return turn, nil
+	case <-turn.Done():
+		return nil, scanFault(explainEnd(turn, turn.Err()))
+	}
 }
 
 // awaitCrowdAndTurn waits for the Crowd of ctx, and then like awaitTurn. If ctx has a Crowd, the caller must call leaveCrowd
@@ -100,9 +119,12 @@ func (t *visitorTurn) End() {
 	t.leaveCrowd = nil
 }
 
+// visitorTimeIsUp reports whether ctx is the turn of a visitor, and has ended after visitorTime.
+func visitorTimeIsUp(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errVisitorTime) }
+
 // explainEnd returns the cause of err, with which the work in turn has failed.
 func explainEnd(turn scanTurn, err error) error {
-	if errors.Is(err, context.DeadlineExceeded) && errors.Is(context.Cause(turn), errVisitorTime) {
+	if errors.Is(err, context.DeadlineExceeded) && visitorTimeIsUp(turn) {
 		return errVisitorTime
 	}
 	return err
