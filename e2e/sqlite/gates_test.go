@@ -22,7 +22,6 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/sets"
 	"github.com/kissvdb/kissvdb/internal/task"
-	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 var gateSeeds = flag.Uint64("gate-seeds", 1, "the number of seeds of TestGatesAgainstRules")
@@ -53,7 +52,8 @@ func TestGatesAgainstRules(t *testing.T) {
 	t.Parallel()
 	for seed := range *gateSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			steps := generateGateSteps(rand.New(rand.NewPCG(seed, 0)), stepsPerKill*testenv.Sample(1, 3))
+			kills := int(1 + seed%4)
+			steps := generateGateSteps(rand.New(rand.NewPCG(seed, 0)), kills*stepsPerKill)
 			responses := runGateSteps(t, seed, steps)
 			compareWithRules(t, steps, responses)
 		})
@@ -149,12 +149,19 @@ func runGateSteps(t *testing.T, seed uint64, steps []*gateStep) map[int][]gatedR
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var (
+		clients   []harness.Client
 		readers   sync.WaitGroup
 		responses = make([][]gatedResponse, len(gateUsers))
 	)
+	for _, p := range c.Nodes() {
+		client := *p.Client
+		// After a restart, the node must not answer from before the embedding.
+		client.Header = http.Header{"Kiss-Min-Offset": {fmt.Sprint(p.Offset(t))}}
+		clients = append(clients, client)
+	}
 	for i, user := range gateUsers {
 		token, rng := signGateToken(t, user, access.Claims{SQL: access.SQLClaim{Set: "app"}}), rand.New(rand.NewPCG(seed, uint64(i+2)))
-		readers.Go(func() { responses[i] = readUntilDone(ctx, c.Nodes(), rng, user, token) })
+		readers.Go(func() { responses[i] = readUntilDone(ctx, clients, rng, user, token) })
 	}
 	rng, offsets := rand.New(rand.NewPCG(seed, 1)), []uint64{0}
 	var victim *harness.Process
@@ -184,13 +191,9 @@ func runGateSteps(t *testing.T, seed uint64, steps []*gateStep) map[int][]gatedR
 }
 
 // readUntilDone sends random reads to random nodes until ctx ends.
-func readUntilDone(ctx context.Context, nodes []*harness.Process, rng *rand.Rand, user, token string) (all []gatedResponse) {
-	// A node that replays its log must not answer from before the embedding.
-	ready, _ := nodes[0].Do(ctx, http.MethodGet, "/v1/embed/help", nil, nil)
+func readUntilDone(ctx context.Context, nodes []harness.Client, rng *rand.Rand, user, token string) (all []gatedResponse) {
 	for ctx.Err() == nil {
-		client := *choose(rng, nodes...).Client
-		client.Header = http.Header{"Kiss-Min-Offset": {fmt.Sprint(ready)}}
-		r, err := sendRead(ctx, client, token, choose(rng, gatedReads...))
+		r, err := sendRead(ctx, choose(rng, nodes...), token, choose(rng, gatedReads...))
 		if err != nil {
 			task.Sleep(ctx, time.Millisecond)
 			continue
