@@ -106,9 +106,7 @@ func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
 		}
 	}
 	variables := append(childEnviron(p.Environ), "LOGS="+devLogLevel(p.env()))
-	variables = append(variables, c.SignIn.Variables()...)
-	variables = append(variables, c.Public.Variables()...)
-	variables = append(variables, c.Gates.Variables()...)
+	variables = slices.Concat(variables, c.SignIn.Variables(), c.Public.Variables(), c.Gates.Variables())
 	embedURL := string(c.EmbedURL)
 	if env := p.env(); embedURL == "" && env.WhyIgnored("EMBED_URL") != "" {
 		embedURL = env["EMBED_URL"] // The nodes ignore it too, and tell their clients why.
