@@ -21,9 +21,16 @@ func RoundRobin(t testing.TB, urls []string) string {
 		target, _ := url.Parse(urls[requests.Add(1)%uint64(len(urls))])
 		r.SetURL(target)
 	}}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// The server closes the body when the response begins. If the proxy had not seen the body's end by then, it
-		// would drop its connection to the node, and cut the response off.
+	server := httptest.NewServer(WithWholeBody(proxy))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// WithWholeBody reads the body of each request before it calls a proxy. A server closes the body when the response
+// begins. If the proxy had not seen the body's end by then, it would drop its connection to the node, and cut the
+// response off.
+func WithWholeBody(proxy http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
@@ -31,9 +38,7 @@ func RoundRobin(t testing.TB, urls []string) string {
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
+	})
 }
 
 // A Switch is a proxy that forwards to one node at a time. It replaces the node's address in responses

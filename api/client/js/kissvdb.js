@@ -1860,6 +1860,9 @@ const REPLAYED = new WeakSet();
 class Caller {
   /** @type {User | undefined} Is set if all calls act for one user. See `keepUser`. */
   user;
+  /** @type {((error: unknown) => void) | undefined} Receives the error of each attempt that has failed although it was
+   *  not among the first. `with` does not pass it on. */
+  onOutage;
 
   /**
    * @param {Nodes} nodes
@@ -2130,6 +2133,7 @@ class Caller {
       const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
       const mayPass = error.retryable || failedOver || (error.code === 'method_not_allowed' && route.awaitsFileRoute);
       if (mayPass && !final && Date.now() + backoff < patience.deadline) {
+        if (attempts >= MIN_CONTACT_ATTEMPTS) this.onOutage?.(route.excuse ?? error);
         const waiting = (!unknown && call.step?.caller) || signal;
         await sleep(backoff, waiting);
         if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;
@@ -3228,6 +3232,7 @@ class Reconnector {
         return await key();
       } catch (error) {
         if (error instanceof KissVDBError && !error.retryable) throw error;
+        if (attempts >= MIN_CONTACT_ATTEMPTS) this.#caller.onOutage?.(error);
         if (!this.#accepted && attempts === MIN_CONTACT_ATTEMPTS) throw error;
       }
       await sleep(streamPause(attempts), signal);
@@ -3303,6 +3308,8 @@ function streamPause(attempts) {
 const REOPEN = new Error('the stream must be opened again');
 /** The reason with which a subscription is aborted when its consumer ends it. */
 const STOPPED = new Error('the consumer has ended the stream');
+/** The member of a generator in which `useLive` passes `Caller.onOutage`. */
+const ON_OUTAGE = Symbol.for('kissvdb.onOutage');
 
 /**
  * @template T
@@ -3367,7 +3374,7 @@ async function* subscribe(caller, method, path, feed, handover = undefined) {
  */
 function stoppable(caller, open) {
   const { signal } = caller.options, controller = new AbortController();
-  const items = open(caller.with({ signal: controller.signal }));
+  const own = caller.with({ signal: controller.signal }), items = open(own);
   const abort = () => controller.abort(signal?.reason);
   async function* relay() {
     signal?.throwIfAborted();
@@ -3380,7 +3387,9 @@ function stoppable(caller, open) {
       signal?.removeEventListener('abort', abort);
     }
   }
-  return beforeExit(relay(), () => controller.abort(STOPPED));
+  const generator = beforeExit(relay(), () => controller.abort(STOPPED));
+  own.onOutage = error => /** @type {any} */ (generator)[ON_OUTAGE]?.(error);
+  return generator;
 }
 
 /** Makes `return` and `throw` of a generator call `stop` at once, even if a `next` is pending.
@@ -3692,6 +3701,7 @@ class Bundle {
     this.#members = members;
     this.#changed = changed;
     this.caller = members[0].caller.with({ signal: this.#controller.signal, parse: parseResultTexts });
+    this.caller.onOutage = error => this.members.forEach(member => member.caller.onOutage?.(error));
     this.#run();
   }
 

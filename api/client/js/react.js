@@ -6,17 +6,31 @@
  * @module
  */
 
-import { useEffect, useMemo, useRef, useState } from 'react';
+import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
 
 /** How many results in a row may arrive only to find that their own render has changed the arguments. */
 const MAX_UNSHOWN = 20;
+/** The first and the longest pause before a query starts again after the client has given up, in ms. They have no
+ *  jitter, so that queries that have failed together start together, and share their connections at once. */
+const MIN_PAUSE = 250, MAX_PAUSE = 2_000;
+/** The member of a live query that the client calls while it cannot connect. See `stoppable` in kissvdb.js. */
+const ON_OUTAGE = Symbol.for('kissvdb.onOutage');
 
 /**
  * @template [T=Record<string, any>]
  * @typedef {object} Live the state of a live query
- * @property {T[]} rows the latest rows; empty while the query is loading, and after an error
- * @property {(Error & Partial<import('./kissvdb.js').KissVDBError>) | undefined} error the error that has ended the query
+ * @property {T[]} rows the latest rows; empty before the first result, and after an error that has ended the query
+ * @property {number} offset the offset of `rows`, or 0 if there is no result
+ * @property {(Error & Partial<import('./kissvdb.js').KissVDBError>) | undefined} error the error that has ended the query,
+ *   or the reason why it cannot connect yet
  * @property {boolean} loading whether neither rows nor an error have arrived for the current arguments
+ * @property {() => void} retry starts the query again
+ */
+
+/**
+ * @typedef {object} LiveOptions
+ * @property {boolean} [enabled] if false, the hook sends nothing, has no rows and is not loading; true by default
+ * @property {boolean} [keep_previous] keep the rows and the offset of the same client until the next result arrives
  */
 
 /**
@@ -26,37 +40,85 @@ const MAX_UNSHOWN = 20;
  * @param {Pick<import('./kissvdb.js').KissVDB, 'live'>} db must be the same object in every render
  * @param {string} sql
  * @param {import('./kissvdb.js').Params} [params]
+ * @param {LiveOptions} [options]
  * @returns {Live<T>}
  */
-export function useLive(db, sql, params = []) {
-  if (typeof db?.live !== 'function') throw new TypeError('useLive takes a client first, as in useLive(db, sql, params)');
-  // This object also identifies the arguments, so that the state of earlier arguments is never returned.
-  const initial = useMemo(() => ({ rows: [], error: undefined, loading: true }), [db, sql, fingerprint(params)]);
-  const [latest, setLatest] = useState({ initial, live: /** @type {Live<any>} */ (initial) });
-  const live = latest.initial === initial ? latest.live : initial;
+export function useLive(db, sql, params = [], options = {}) {
+  const { enabled = true, keep_previous = false, ...others } = options ?? {}, [unknown] = Object.keys(others);
+  if (unknown) throw new TypeError(`useLive has the options enabled and keep_previous, but not ${unknown}`);
+  if (enabled && typeof db?.live !== 'function') throw new TypeError('useLive takes a client first, as in useLive(db, sql, params)');
+  const [attempt, setAttempt] = useState(0);
+  const retry = useCallback(() => setAttempt(previous => previous + 1), []);
+  // These objects stand for the arguments. A result is never returned for another source than its own.
+  const source = useMemo(() => ({}), [db, Boolean(enabled)]);
+  const query = useMemo(() => ({ source, none: { rows: [], offset: 0 } }), [source, sql, fingerprint(params), attempt]);
+  const [result, setResult] = useState({ query: { source: {} }, rows: /** @type {any[]} */ ([]), offset: 0 });
+  const [failure, setFailure] = useState({ query: {}, error: /** @type {Error | undefined} */ (undefined) });
+  const isCurrent = result.query === query, isKept = keep_previous && result.query.source === source;
+  const { rows, offset } = isCurrent || isKept ? result : query.none;
+  const error = failure.query === query ? failure.error : undefined;
+  const loading = Boolean(enabled) && !isCurrent && !error;
   const unshown = useRef(0);
-  if (!live.loading) unshown.current = 0; // An effect would miss a render that sets other arguments and is discarded.
+  if (!loading) unshown.current = 0; // An effect would miss a render that sets other arguments and is discarded.
   useEffect(() => {
+    if (!enabled) return undefined;
     if (unshown.current > MAX_UNSHOWN) {
       throw new Error('the arguments of useLive change in every render, so it would load forever: create the client, also '
         + 'one from db.with(), and values such as Date.now() outside the component or in useMemo');
     }
-    const changes = db.live(sql, params);
-    let mounted = true, answered = false;
-    /** @type {(rows: object[], error: Error | undefined) => void} */
-    const show = (rows, error) => {
+    let answered = false;
+    const stop = follow(() => db.live(sql, params), (next, error) => {
       answered = true;
-      if (mounted) setLatest({ initial, live: { rows, error, loading: false } });
-    };
-    const follow = async () => { for await (const { rows } of changes) show(rows, undefined); };
-    follow().catch(error => show([], error));
+      if (next) setResult({ ...next, query });
+      setFailure({ query, error });
+    });
     return () => {
-      mounted = false;
       unshown.current = answered ? unshown.current + 1 : 0;
-      changes.return();
+      stop();
     };
-  }, [initial]);
-  return live;
+  }, [query]);
+  return useMemo(() => ({ rows, offset, error, loading, retry }), [rows, offset, error, loading]);
+}
+
+/**
+ * Follows a live query until the returned function is called. `show` receives each result. It receives an error without
+ * a result while the query cannot connect, and an error with an empty result when the query has ended.
+ * @type {(open: () => AsyncGenerator<{rows: any[], offset: number}, void>,
+ *   show: (result: {rows: any[], offset: number} | undefined, error?: Error) => void) => () => void}
+ */
+function follow(open, show) {
+  /** @type {ReturnType<typeof open>} */ let changes;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+  let stopped = false;
+
+  /** @param {number} pause */
+  async function run(pause) {
+    /** @type {Error | undefined} */ let outage;
+    let connected = false;
+    const onOutage = (/** @type {Error} */ error) => {
+      outage = error;
+      if (!connected && !stopped) show(undefined, error);
+    };
+    try {
+      changes = Object.assign(open(), { [ON_OUTAGE]: onOutage });
+      for await (const result of changes) {
+        connected = true;
+        if (!stopped) show(result);
+      }
+    } catch (/** @type {any} */ error) {
+      if (stopped) return;
+      const mayPass = error === outage || error?.retryable || error?.code === 'unreachable';
+      show(mayPass ? undefined : { rows: [], offset: 0 }, error);
+      if (mayPass) timer = setTimeout(() => run(Math.min(2 * pause, MAX_PAUSE)), pause);
+    }
+  }
+
+  run(MIN_PAUSE);
+  return () => {
+    stopped = true;
+    clearTimeout(timer);
+    changes?.return();
+  };
 }
 
 /** Returns a string that is equal for parameters of equal types and values. The order of their names does not matter.

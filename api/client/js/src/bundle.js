@@ -35,6 +35,7 @@ export class Bundle {
     this.#members = members;
     this.#changed = changed;
     this.caller = members[0].caller.with({ signal: this.#controller.signal, parse: parseResultTexts });
+    this.caller.onOutage = error => this.members.forEach(member => member.caller.onOutage?.(error));
     this.#run();
   }
 

@@ -107,6 +107,7 @@ export class Reconnector {
         return await key();
       } catch (error) {
         if (error instanceof KissVDBError && !error.retryable) throw error;
+        if (attempts >= MIN_CONTACT_ATTEMPTS) this.#caller.onOutage?.(error);
         if (!this.#accepted && attempts === MIN_CONTACT_ATTEMPTS) throw error;
       }
       await sleep(streamPause(attempts), signal);

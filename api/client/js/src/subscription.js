@@ -15,6 +15,8 @@ import { abortable } from './wait.js';
 export const REOPEN = new Error('the stream must be opened again');
 /** The reason with which a subscription is aborted when its consumer ends it. */
 const STOPPED = new Error('the consumer has ended the stream');
+/** The member of a generator in which `useLive` passes `Caller.onOutage`. */
+const ON_OUTAGE = Symbol.for('kissvdb.onOutage');
 
 /**
  * @template T
@@ -79,7 +81,7 @@ export async function* subscribe(caller, method, path, feed, handover = undefine
  */
 export function stoppable(caller, open) {
   const { signal } = caller.options, controller = new AbortController();
-  const items = open(caller.with({ signal: controller.signal }));
+  const own = caller.with({ signal: controller.signal }), items = open(own);
   const abort = () => controller.abort(signal?.reason);
   async function* relay() {
     signal?.throwIfAborted();
@@ -92,7 +94,9 @@ export function stoppable(caller, open) {
       signal?.removeEventListener('abort', abort);
     }
   }
-  return beforeExit(relay(), () => controller.abort(STOPPED));
+  const generator = beforeExit(relay(), () => controller.abort(STOPPED));
+  own.onOutage = error => /** @type {any} */ (generator)[ON_OUTAGE]?.(error);
+  return generator;
 }
 
 /** Makes `return` and `throw` of a generator call `stop` at once, even if a `next` is pending.
