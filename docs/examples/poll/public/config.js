@@ -3,5 +3,5 @@ export const nodes = ['http://localhost:9917', 'http://localhost:9927', 'http://
 
 /** The OpenID provider, such as { issuer: 'https://login.example.com', client_id: 'poll' }. Without a provider, the
  *  page asks for a token.
- *  @type {import('./signin.js').Provider | undefined} */
+ *  @type {import('kissvdb/signin').Provider | undefined} */
 export const provider = undefined;

@@ -13,9 +13,9 @@ let current = new AbortController();
 attempt(() => (provider ? useProvider(provider) : usePastedToken()));
 
 /** Shows the poll to whoever is signed in at the provider.
- *  @type {(provider: import('./signin.js').Provider) => Promise<void>} */
+ *  @type {(provider: import('kissvdb/signin').Provider) => Promise<void>} */
 async function useProvider(provider) {
-  const { Session } = await import('./signin.js').catch(cause => {
+  const { Session } = await import('kissvdb/signin').catch(cause => {
     throw new Error('Cannot load the sign-in library. Run "npm install" in the folder of the poll.', { cause });
   });
   const session = new Session(provider, signedIn => {

@@ -1,18 +1,23 @@
-// Signs the user in at an OpenID provider with oidc-client-ts, and supplies the ID token for the cluster. All tabs share
-// the tokens through localStorage, where they stay until the user signs out.
+/**
+ * Signs the user of a web page in at an OpenID provider, and supplies the ID token for the cluster. It needs the
+ * package oidc-client-ts.
+ *
+ * @module
+ */
 
-// @ts-ignore: The library and its types are absent until "npm install" has run.
 import { ErrorResponse, InMemoryWebStorage, User, UserManager, WebStorageStateStore } from 'oidc-client-ts';
 
 /**
- * @typedef {object} Provider may have further settings of the library's UserManager
+ * @typedef {object} Registration
  * @property {string} issuer the cluster's OIDC_ISSUER
  * @property {string} client_id the cluster's OIDC_AUDIENCE
  * @property {string} [scope] "openid email" by default; some providers need "offline_access" for a refresh token
+ * @property {string} [redirect_uri] where the provider sends the user back after signing in or out; by default the
+ *   address of the page when the session is created, without its query; it must be registered at the provider
  */
 
-/** The address to which the provider sends the user back. It must be registered there. */
-const PAGE = location.origin + location.pathname;
+/** @typedef {Registration & Partial<import('oidc-client-ts').UserManagerSettings>} Provider */
+
 /** The lock that a tab holds while it replaces the tokens, because a refresh token may be valid only once. */
 const LOCK = 'signin';
 /** The errors of RFC 6749 and OpenID Connect with which a provider refuses a renewal. They end the session, and any other
@@ -27,6 +32,7 @@ const SPREAD_MS = 250;
 const CLOCK_SKEW_MS = 60_000;
 const UNAVAILABLE = 'The sign-in service is not available';
 
+/** The signed-in user. All tabs share the tokens through localStorage, where they stay until the user signs out. */
 export class Session {
   #settings;
   #manager;
@@ -41,9 +47,9 @@ export class Session {
    * @param {(signedIn: boolean) => void} onChange is called by `start`, and whenever the user changes in any tab. It
    *   must end the live queries of the previous user.
    */
-  constructor({ issuer, ...settings }, onChange) {
+  constructor({ issuer, redirect_uri = location.origin + location.pathname, ...settings }, onChange) {
     this.#settings = {
-      authority: issuer, scope: 'openid email', redirect_uri: PAGE, post_logout_redirect_uri: PAGE,
+      authority: issuer, scope: 'openid email', redirect_uri, post_logout_redirect_uri: redirect_uri,
       userStore: new WebStorageStateStore({ store: localStorage }), requestTimeoutInSeconds: 10,
       automaticSilentRenew: false, // It would renew in all tabs at once, without the lock.
       ...settings,
@@ -55,10 +61,10 @@ export class Session {
   /** Completes the sign-in if the provider has just sent the user back, and begins to announce the user.
    *  @returns {Promise<void>} */
   async start() {
-    const { href, searchParams: answer } = new URL(location.href);
+    const { href, origin, pathname, searchParams: answer } = new URL(location.href);
     try {
       if (!answer.has('state') || !(answer.has('code') || answer.has('error'))) return;
-      history.replaceState(null, '', PAGE);
+      history.replaceState(null, '', origin + pathname);
       const user = await this.#manager.signinRedirectCallback(href).catch(failure('The sign-in has failed'));
       history.replaceState(null, '', String(user.state));
     } finally {
@@ -83,7 +89,7 @@ export class Session {
     const endpoint = await manager.metadataService.getEndSessionEndpoint()
       .catch(failure('You are signed out of this page, but not of the sign-in service'));
     // Amazon Cognito needs these parameters in place of the standard ones.
-    const extraQueryParams = { client_id: this.#settings.client_id, logout_uri: PAGE };
+    const extraQueryParams = { client_id: this.#settings.client_id, logout_uri: this.#settings.post_logout_redirect_uri };
     if (endpoint) await manager.signoutRedirect({ id_token_hint, extraQueryParams });
   }
 
