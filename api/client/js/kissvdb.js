@@ -3689,13 +3689,15 @@ class Bundle {
   #controller = new AbortController();
   /** Whether the bundle is waiting for a node's first answer. If it were replaced now, its members might never get one. */
   busy = true;
+  /** Whether the token's rate has refused the latest attempt to connect. */
+  limited = false;
   #began = performance.now();
   /** @type {number | undefined} When the first results have arrived. */
   #answered;
 
   /**
    * @param {Member[]} members
-   * @param {() => void} changed is called when the bundle closes itself or is no longer busy
+   * @param {() => void} changed is called when the bundle closes itself, is no longer busy, or becomes limited
    */
   constructor(members, changed) {
     this.#members = members;
@@ -3767,6 +3769,7 @@ class Bundle {
       opened: (/** @type {Headers} */ headers, authorization = '') => {
         open(headers);
         wasOpen = true;
+        this.limited = false;
         for (const member of this.closed ? [] : members) {
           member.accepted = true;
           member.actAs(authorization.replace(/^Bearer /, ''));
@@ -3778,6 +3781,8 @@ class Bundle {
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
         if (wasOpen) members.forEach(member => { member.repeats = true; });
+        this.limited = error instanceof KissVDBError && error.code === 'rate_limited';
+        if (this.limited) this.#changed();
         this.#endBusy();
       },
     });
@@ -3814,7 +3819,7 @@ class Bundle {
   }
 }
 
-// The live queries of a client whose browser has few connections. See decision 64.
+// The live queries of a client in a browser. See decision 64.
 
 /** Once live queries must share connections, the page aims at this many streams for each node, and for at least two. */
 const FEW_STREAMS = 2;
@@ -3856,6 +3861,8 @@ class LivePool {
   #scheduled = false;
   /** Whether the nodes have been discovered and probed. */
   #counted = false;
+  /** The number of connections that the token's rate has admitted. It is forgotten when the last member ends. */
+  #admitted = Infinity;
 
   /** @param {Nodes} nodes */
   constructor(nodes) { this.#nodes = nodes; }
@@ -3889,12 +3896,15 @@ class LivePool {
     setTimeout(async () => {
       let plan = this.#plan(1);
       // The nodes are probed only if one node is not enough, and before the members first share a connection.
-      const beginsToShare = !this.#counted && plan.groups.some(group => group.length > 1);
+      const beginsToShare = this.#hasFewSockets && !this.#counted && plan.groups.some(group => group.length > 1);
       if (plan.tight || beginsToShare) plan = this.#plan(await this.#countNodes());
       this.#scheduled = false;
       this.#apply(plan.groups, plan.surplus);
     });
   };
+
+  /** Whether the browser limits the connections. Otherwise only the token's rate does, and all go to one node. */
+  get #hasFewSockets() { return hasFewSockets(this.#nodes.current); }
 
   /** The number of connections that views, streams and the live queries of other clients occupy. */
   get #foreign() {
@@ -3904,10 +3914,14 @@ class LivePool {
   /** The number of connections beyond which the members share them. They share none for as long as each node would have
    *  a free connection, even after the loss of another node. */
   get #target() {
-    const { usable } = this.#nodes, foreign = this.#foreign;
+    const usable = this.#hasFewSockets ? this.#nodes.usable : 1, foreign = this.#foreign;
     const ample = (SOCKETS_PER_NODE - 1) * Math.max(usable - 1, 1) - foreign;
-    return this.#members.length <= ample ? ample : FEW_STREAMS * Math.max(usable, 2) - foreign;
+    return Math.min(this.#members.length <= ample ? ample : FEW_STREAMS * Math.max(usable, 2) - foreign, this.#admitted);
   }
+
+  /** Returns how many connections to a number of nodes the browser leaves for the members.
+   *  @param {number} nodes */
+  #sockets(nodes) { return this.#hasFewSockets ? SOCKETS_PER_NODE * nodes - this.#foreign : Infinity; }
 
   /** Rates the harm of changing a group, which repeats its results and makes its members wait for each other. Among groups
    *  of a similar cost, those that need a connection anyway have the lowest cost.
@@ -3922,7 +3936,7 @@ class LivePool {
    *  unless all members could have a connection of their own, or the members have it already.
    *  @param {number} nodes */
   #capacity(nodes) {
-    const free = SOCKETS_PER_NODE * nodes - this.#foreign;
+    const free = this.#sockets(nodes);
     return Math.max(this.#members.length <= free ? free : free - nodes, this.#bundles.length, 1);
   }
 
@@ -3941,6 +3955,9 @@ class LivePool {
   #plan(nodes) {
     this.#members = this.#members.filter(member => !member.ended);
     this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
+    const unlimited = this.#bundles.filter(bundle => !bundle.limited).length;
+    if (unlimited < this.#bundles.length) this.#admitted = Math.min(this.#admitted, unlimited);
+    if (!this.#members.length) this.#admitted = Infinity;
     const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#cost);
     const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
     // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
@@ -3978,7 +3995,7 @@ class LivePool {
     const obsolete = this.#bundles.filter(bundle => !kept.includes(bundle) && isDue(bundle.members[0]));
     const missing = groups.filter((group, i) => !kept[i] && isDue(group[0]));
     // A busy bundle may have to connect again. If further bundles took its connection, it would stay busy forever.
-    const room = SOCKETS_PER_NODE * Math.max(this.#nodes.usable, 1) - this.#foreign - this.#bundles.length + obsolete.length;
+    const room = this.#sockets(Math.max(this.#nodes.usable, 1)) - this.#bundles.length + obsolete.length;
     const opened = missing.reverse().filter((_, i) => !awaited.length || i < room);
     surplus.filter(isDue).forEach(member => member.end(noRoomError()));
     obsolete.forEach(bundle => bundle.close());
@@ -4426,7 +4443,7 @@ async function* liveRows(caller, statements) {
 /** Implements `KissVDB.liveCall`.
  *  @type {(caller: Caller, body: object) => AsyncGenerator<LiveResults<any>, void>} */
 function liveResults(caller, body) {
-  const shares = hasFewSockets(caller.nodes.current) && caller.options.combine !== false && mayBundle(body);
+  const shares = isBrowser() && caller.options.combine !== false && mayBundle(body);
   return shares ? followPooled(caller, body) : subscribe(caller, 'POST', LIVE_PATH, new LiveCursor(caller, body));
 }
 

@@ -323,6 +323,13 @@ const tests = {
     await expectUpdates(db, cells);
   },
 
+  async 'queries move together when a rate refuses their streams'() {
+    const db = connect({ key: sign({ sub: 'scarce', write: ['sql'], rate: { streams: 2 } }) }), cells = watchCells(db, 5);
+    await expectUpdates(db, cells);
+    cells.push(...watchCells(db, 20));
+    await expectUpdates(db, cells);
+  },
+
   async 'a query that moves keeps its offset, even if its reads are local'() {
     const db = connect({ consistency: 'local' }), cells = watchCells(db, 10);
     await expectUpdates(db, cells);

@@ -23,13 +23,15 @@ export class Bundle {
   #controller = new AbortController();
   /** Whether the bundle is waiting for a node's first answer. If it were replaced now, its members might never get one. */
   busy = true;
+  /** Whether the token's rate has refused the latest attempt to connect. */
+  limited = false;
   #began = performance.now();
   /** @type {number | undefined} When the first results have arrived. */
   #answered;
 
   /**
    * @param {Member[]} members
-   * @param {() => void} changed is called when the bundle closes itself or is no longer busy
+   * @param {() => void} changed is called when the bundle closes itself, is no longer busy, or becomes limited
    */
   constructor(members, changed) {
     this.#members = members;
@@ -101,6 +103,7 @@ export class Bundle {
       opened: (/** @type {Headers} */ headers, authorization = '') => {
         open(headers);
         wasOpen = true;
+        this.limited = false;
         for (const member of this.closed ? [] : members) {
           member.accepted = true;
           member.actAs(authorization.replace(/^Bearer /, ''));
@@ -112,6 +115,8 @@ export class Bundle {
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
         if (wasOpen) members.forEach(member => { member.repeats = true; });
+        this.limited = error instanceof KissVDBError && error.code === 'rate_limited';
+        if (this.limited) this.#changed();
         this.#endBusy();
       },
     });

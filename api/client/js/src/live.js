@@ -6,7 +6,7 @@ import { LiveCursor } from './livecursor.js';
 import { mayBundle } from './member.js';
 import { followPooled } from './pool.js';
 import { LIVE_PATH } from './reconnector.js';
-import { hasFewSockets } from './sockets.js';
+import { isBrowser } from './sockets.js';
 import { EXACT, decodeRows } from './sql.js';
 import { subscribe } from './subscription.js';
 
@@ -42,6 +42,6 @@ export async function* liveRows(caller, statements) {
 /** Implements `KissVDB.liveCall`.
  *  @type {(caller: Caller, body: object) => AsyncGenerator<LiveResults<any>, void>} */
 export function liveResults(caller, body) {
-  const shares = hasFewSockets(caller.nodes.current) && caller.options.combine !== false && mayBundle(body);
+  const shares = isBrowser() && caller.options.combine !== false && mayBundle(body);
   return shares ? followPooled(caller, body) : subscribe(caller, 'POST', LIVE_PATH, new LiveCursor(caller, body));
 }

@@ -1,11 +1,11 @@
-// The live queries of a client whose browser has few connections. See decision 64.
+// The live queries of a client in a browser. See decision 64.
 
 import { Bundle } from './bundle.js';
 import { KissVDBError } from './error.js';
 import { Member } from './member.js';
 import { fitsConnection, mergeGroups, packMembers, surplusOf } from './packing.js';
 import { LIVE_PATH, Reconnector } from './reconnector.js';
-import { SOCKETS_PER_NODE, socketOwners, socketWatchers } from './sockets.js';
+import { SOCKETS_PER_NODE, hasFewSockets, socketOwners, socketWatchers } from './sockets.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @template T @typedef {import('./live.js').LiveResults<T>} LiveResults */
@@ -51,6 +51,8 @@ class LivePool {
   #scheduled = false;
   /** Whether the nodes have been discovered and probed. */
   #counted = false;
+  /** The number of connections that the token's rate has admitted. It is forgotten when the last member ends. */
+  #admitted = Infinity;
 
   /** @param {Nodes} nodes */
   constructor(nodes) { this.#nodes = nodes; }
@@ -84,12 +86,15 @@ class LivePool {
     setTimeout(async () => {
       let plan = this.#plan(1);
       // The nodes are probed only if one node is not enough, and before the members first share a connection.
-      const beginsToShare = !this.#counted && plan.groups.some(group => group.length > 1);
+      const beginsToShare = this.#hasFewSockets && !this.#counted && plan.groups.some(group => group.length > 1);
       if (plan.tight || beginsToShare) plan = this.#plan(await this.#countNodes());
       this.#scheduled = false;
       this.#apply(plan.groups, plan.surplus);
     });
   };
+
+  /** Whether the browser limits the connections. Otherwise only the token's rate does, and all go to one node. */
+  get #hasFewSockets() { return hasFewSockets(this.#nodes.current); }
 
   /** The number of connections that views, streams and the live queries of other clients occupy. */
   get #foreign() {
@@ -99,10 +104,14 @@ class LivePool {
   /** The number of connections beyond which the members share them. They share none for as long as each node would have
    *  a free connection, even after the loss of another node. */
   get #target() {
-    const { usable } = this.#nodes, foreign = this.#foreign;
+    const usable = this.#hasFewSockets ? this.#nodes.usable : 1, foreign = this.#foreign;
     const ample = (SOCKETS_PER_NODE - 1) * Math.max(usable - 1, 1) - foreign;
-    return this.#members.length <= ample ? ample : FEW_STREAMS * Math.max(usable, 2) - foreign;
+    return Math.min(this.#members.length <= ample ? ample : FEW_STREAMS * Math.max(usable, 2) - foreign, this.#admitted);
   }
+
+  /** Returns how many connections to a number of nodes the browser leaves for the members.
+   *  @param {number} nodes */
+  #sockets(nodes) { return this.#hasFewSockets ? SOCKETS_PER_NODE * nodes - this.#foreign : Infinity; }
 
   /** Rates the harm of changing a group, which repeats its results and makes its members wait for each other. Among groups
    *  of a similar cost, those that need a connection anyway have the lowest cost.
@@ -117,7 +126,7 @@ class LivePool {
    *  unless all members could have a connection of their own, or the members have it already.
    *  @param {number} nodes */
   #capacity(nodes) {
-    const free = SOCKETS_PER_NODE * nodes - this.#foreign;
+    const free = this.#sockets(nodes);
     return Math.max(this.#members.length <= free ? free : free - nodes, this.#bundles.length, 1);
   }
 
@@ -136,6 +145,9 @@ class LivePool {
   #plan(nodes) {
     this.#members = this.#members.filter(member => !member.ended);
     this.#bundles = this.#bundles.filter(bundle => bundle.members.length);
+    const unlimited = this.#bundles.filter(bundle => !bundle.limited).length;
+    if (unlimited < this.#bundles.length) this.#admitted = Math.min(this.#admitted, unlimited);
+    if (!this.#members.length) this.#admitted = Infinity;
     const merge = (/** @type {Member[][]} */ groups) => mergeGroups(groups, this.#target, this.#cost);
     const needed = this.#currentGroups(), groups = merge(needed), capacity = this.#capacity(nodes);
     // Only a new or a grown member can cause a surplus. The loss of a node cannot, because the node may return.
@@ -173,7 +185,7 @@ class LivePool {
     const obsolete = this.#bundles.filter(bundle => !kept.includes(bundle) && isDue(bundle.members[0]));
     const missing = groups.filter((group, i) => !kept[i] && isDue(group[0]));
     // A busy bundle may have to connect again. If further bundles took its connection, it would stay busy forever.
-    const room = SOCKETS_PER_NODE * Math.max(this.#nodes.usable, 1) - this.#foreign - this.#bundles.length + obsolete.length;
+    const room = this.#sockets(Math.max(this.#nodes.usable, 1)) - this.#bundles.length + obsolete.length;
     const opened = missing.reverse().filter((_, i) => !awaited.length || i < room);
     surplus.filter(isDue).forEach(member => member.end(noRoomError()));
     obsolete.forEach(bundle => bundle.close());

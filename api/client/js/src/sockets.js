@@ -14,7 +14,7 @@ export const socketWatchers = new Set();
 
 /** Returns whether a browser sends the requests. Deno, and Node with jsdom, may have a location too. A page in Electron or
  *  NW.js has both Node and a browser. A page's polyfill of `process` may name a version of Node, but lacks its tag. */
-function isBrowser() {
+export function isBrowser() {
   const { location, Deno, process } = /** @type {any} */ (globalThis);
   const isNode = process?.[Symbol.toStringTag] === 'process', { chrome, chromium } = process?.versions ?? {};
   return Boolean(location && !Deno && (!isNode || chrome || chromium));
