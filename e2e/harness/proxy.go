@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -47,7 +48,7 @@ type Switch struct {
 	*httptest.Server
 	upstream  atomic.Pointer[Process]
 	streams   atomic.Int64 // how many streams were opened since the last switch
-	minOffset atomic.Value // the parameter min_offset of the last live query
+	minOffset atomic.Value // the minimum offset of the last live query
 }
 
 // StartSwitch starts a switch that forwards to the given node, until t ends.
@@ -60,7 +61,7 @@ func StartSwitch(t *testing.T, to *Process) *Switch {
 		case "/v1/stream":
 			s.streams.Add(1)
 		case "/v1/sql/live":
-			s.minOffset.Store(res.Request.URL.Query().Get("min_offset"))
+			s.minOffset.Store(cmp.Or(res.Request.URL.Query().Get("min_offset"), res.Request.Header.Get("Kiss-Min-Offset")))
 		// Both responses contain the addresses of the members.
 		case "/v1/cluster", "/":
 			view, err := io.ReadAll(res.Body)
@@ -93,7 +94,7 @@ func ProxyTo(upstream *atomic.Pointer[Process]) *httputil.ReverseProxy {
 // Upstream returns the node to which s forwards.
 func (s *Switch) Upstream() *Process { return s.upstream.Load() }
 
-// MinOffset returns the parameter min_offset of the last live query, or nil before the first query.
+// MinOffset returns the minimum offset of the last live query, or nil before the first query.
 func (s *Switch) MinOffset() any { return s.minOffset.Load() }
 
 // SwitchTo drops all connections, and forwards later requests to p.

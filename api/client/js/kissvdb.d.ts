@@ -1099,6 +1099,10 @@ export type Call = {
      * the request is read-only although its method is not GET
      */
     reads?: boolean | undefined;
+    /**
+     * the offset that a read must reflect, in place of the session's
+     */
+    minOffset?: number | undefined;
     accept?: string | undefined;
     /**
      * asks for a response without compression; browsers ignore it

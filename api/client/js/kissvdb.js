@@ -1652,7 +1652,13 @@ function boundStaleness({ node, repeats }, headers) {
 function wouldAddPreflight({ url }, headers) {
   const origin = globalThis.location?.origin;
   if (origin === undefined || `${url}/`.startsWith(`${origin}/`)) return false;
-  return !['Authorization', 'Content-Type', 'Idempotency-Key'].some(name => headers.has(name));
+  return !needsPreflight(headers);
+}
+
+/** Returns whether a request to another origin needs a CORS preflight, whatever other headers it gets.
+ *  @type {(headers: Headers) => boolean} */
+function needsPreflight(headers) {
+  return ['Authorization', 'Content-Type', 'Idempotency-Key'].some(name => headers.has(name));
 }
 
 // Whether an endpoint responds, and whether it is stale.
@@ -1839,6 +1845,7 @@ const REPLAYED = new WeakSet();
  * @property {{bytes: Uint8Array, type: string}} [file] a body that is sent as it is
  * @property {Transfer} [transfer] the progress of an upload or a download
  * @property {boolean} [reads] the request is read-only although its method is not GET
+ * @property {number} [minOffset] the offset that a read must reflect, in place of the session's
  * @property {string} [accept]
  * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
@@ -2000,17 +2007,17 @@ class Caller {
   }
 
   /**
-   * Builds the request for the next attempt, without its token. Reads carry their options in the query string, because
-   * a custom header would cost a CORS preflight for each URL.
+   * Builds the request for the next attempt, without its token and its minimum offset. Reads carry their options in the
+   * query string, because a custom header would cost a CORS preflight for each URL.
    * @param {string} method
    * @param {string} path
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
   request(method, path, call, idempotencyKey) {
-    const { query, body, file, reads = method === 'GET', accept, uncompressed, step } = call;
+    const { query, body, file, reads = method === 'GET', accept, uncompressed, step, minOffset = this.requiredOffset } = call;
     const { consistency } = this.options;
-    const freshness = { consistency, min_offset: this.requiredOffset, wait_ms: STALE_WAIT };
+    const freshness = { consistency, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
     for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
       const text = typeof value === 'object' && !Array.isArray(value) ? stringify(value) : `${value}`;
@@ -2025,7 +2032,8 @@ class Caller {
     if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
-    return { target: `${path}?${search}`, init: { method, headers, body: file?.bytes ?? json } };
+    const init = { method, headers, body: file?.bytes ?? json };
+    return { target: `${path}?${search}`, init, minOffset: reads && !search.has('min_offset') ? minOffset : 0 };
   }
 
   /**
@@ -2033,14 +2041,14 @@ class Caller {
    * STALE if the connection asks to repeat the request.
    * @template {Answer} A
    * @param {Connection} connection
-   * @param {{target: string, init: Omit<Init, 'signal'>}} request
+   * @param {{target: string, init: Omit<Init, 'signal'>, minOffset: number}} request
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
    * @param {Transfer} [transfer]
    */
-  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step, transfer) {
+  async attempt({ node, signal, repeats, noteRefusal }, { target, init, minOffset }, fetcher, step, transfer) {
     const onSent = transfer && (() => transfer.noteProgress());
-    const response = await fetcher(node.url + target, { ...init, signal, onSent });
+    const response = await fetcher(withMinOffset(node.url + target, init.headers, minOffset), { ...init, signal, onSent });
     const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
     if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status, headers.get('Content-Type'));
@@ -2142,6 +2150,16 @@ class Caller {
       throw finalError(error.code === 'unreachable' ? route.excuse ?? error : error, unknown, callsSet);
     };
   }
+}
+
+/** Adds a minimum offset to a request, and returns its URL. A browser caches preflights by URL, so the offset goes into a
+ *  header if the request needs a preflight anyway. Otherwise it goes into the URL, which keeps the request free of one.
+ *  @type {(url: string, headers: Headers, offset: number) => string} */
+function withMinOffset(url, headers, offset) {
+  if (offset === 0) return url;
+  if (!needsPreflight(headers)) return `${url}&min_offset=${offset}`;
+  headers.set('Kiss-Min-Offset', `${offset}`);
+  return url;
 }
 
 /** Returns whether the error of a transfer may come from a node without the routes for files. Such a node asks a visitor
@@ -3441,7 +3459,7 @@ class LiveCursor {
   call() {
     const { session, requiredOffset } = this.#caller;
     const reached = session.cluster === this.cluster ? this.at : 0; // The offsets of another cluster do not carry over.
-    return { reads: true, body: this.#body, query: { min_offset: Math.max(requiredOffset, reached) } };
+    return { reads: true, body: this.#body, minOffset: Math.max(requiredOffset, reached) };
   }
 
   idleTimeout() { return IDLE_TIMEOUT; }

@@ -44,7 +44,8 @@ globalThis.fetch = async (url, init) => {
     return answered;
   }
   const { sql, statements = [{ sql }] } = JSON.parse(init.body), controller = new AbortController();
-  const request = { url, statements, token: init.headers.get('Authorization'), cut: () => controller.abort() };
+  const { headers } = init;
+  const request = { url, statements, headers, token: headers.get('Authorization'), cut: () => controller.abort() };
   const release = () => open.delete(request);
   sent.push(request);
   open.add(request);
@@ -334,7 +335,7 @@ const tests = {
     const db = connect({ consistency: 'local' }), cells = watchCells(db, 10);
     await expectUpdates(db, cells);
     await started([watch(db.live('SELECT 1'))]);
-    equal(new URL(sent.at(-1).url).searchParams.get('min_offset'), `${cells[0].items.at(-1).offset}`);
+    equal(sent.at(-1).headers.get('Kiss-Min-Offset'), `${cells[0].items.at(-1).offset}`);
   },
 
   async 'results that grow are rearranged, and only the largest fail if they do not fit'() {

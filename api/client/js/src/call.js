@@ -7,7 +7,7 @@ import { Credential, userOfCall } from './credential.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
 import { Patience, statementTimeout } from './patience.js';
-import { Route, STALE, boundStaleness } from './route.js';
+import { Route, STALE, boundStaleness, needsPreflight } from './route.js';
 import { isStale } from './standing.js';
 import { Strays, targetsOf } from './strays.js';
 import { uuid } from './uuid.js';
@@ -91,6 +91,7 @@ const REPLAYED = new WeakSet();
  * @property {{bytes: Uint8Array, type: string}} [file] a body that is sent as it is
  * @property {Transfer} [transfer] the progress of an upload or a download
  * @property {boolean} [reads] the request is read-only although its method is not GET
+ * @property {number} [minOffset] the offset that a read must reflect, in place of the session's
  * @property {string} [accept]
  * @property {boolean} [uncompressed] asks for a response without compression; browsers ignore it
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
@@ -252,17 +253,17 @@ export class Caller {
   }
 
   /**
-   * Builds the request for the next attempt, without its token. Reads carry their options in the query string, because
-   * a custom header would cost a CORS preflight for each URL.
+   * Builds the request for the next attempt, without its token and its minimum offset. Reads carry their options in the
+   * query string, because a custom header would cost a CORS preflight for each URL.
    * @param {string} method
    * @param {string} path
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
   request(method, path, call, idempotencyKey) {
-    const { query, body, file, reads = method === 'GET', accept, uncompressed, step } = call;
+    const { query, body, file, reads = method === 'GET', accept, uncompressed, step, minOffset = this.requiredOffset } = call;
     const { consistency } = this.options;
-    const freshness = { consistency, min_offset: this.requiredOffset, wait_ms: STALE_WAIT };
+    const freshness = { consistency, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
     for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
       const text = typeof value === 'object' && !Array.isArray(value) ? stringify(value) : `${value}`;
@@ -277,7 +278,8 @@ export class Caller {
     if (step?.announcesDrafts) headers.set('Kiss-Drafts', 'allow');
     if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
-    return { target: `${path}?${search}`, init: { method, headers, body: file?.bytes ?? json } };
+    const init = { method, headers, body: file?.bytes ?? json };
+    return { target: `${path}?${search}`, init, minOffset: reads && !search.has('min_offset') ? minOffset : 0 };
   }
 
   /**
@@ -285,14 +287,14 @@ export class Caller {
    * STALE if the connection asks to repeat the request.
    * @template {Answer} A
    * @param {Connection} connection
-   * @param {{target: string, init: Omit<Init, 'signal'>}} request
+   * @param {{target: string, init: Omit<Init, 'signal'>, minOffset: number}} request
    * @param {(url: string, init: Init) => Promise<A>} fetcher
    * @param {Step} [step]
    * @param {Transfer} [transfer]
    */
-  async attempt({ node, signal, repeats, noteRefusal }, { target, init }, fetcher, step, transfer) {
+  async attempt({ node, signal, repeats, noteRefusal }, { target, init, minOffset }, fetcher, step, transfer) {
     const onSent = transfer && (() => transfer.noteProgress());
-    const response = await fetcher(node.url + target, { ...init, signal, onSent });
+    const response = await fetcher(withMinOffset(node.url + target, init.headers, minOffset), { ...init, signal, onSent });
     const { status, headers } = response, stale = isStale(headers);
     this.nodes.reached = true;
     if (headers.get('Kiss-Node') === null) throw new ProxyError(node.url, status, headers.get('Content-Type'));
@@ -394,6 +396,16 @@ export class Caller {
       throw finalError(error.code === 'unreachable' ? route.excuse ?? error : error, unknown, callsSet);
     };
   }
+}
+
+/** Adds a minimum offset to a request, and returns its URL. A browser caches preflights by URL, so the offset goes into a
+ *  header if the request needs a preflight anyway. Otherwise it goes into the URL, which keeps the request free of one.
+ *  @type {(url: string, headers: Headers, offset: number) => string} */
+function withMinOffset(url, headers, offset) {
+  if (offset === 0) return url;
+  if (!needsPreflight(headers)) return `${url}&min_offset=${offset}`;
+  headers.set('Kiss-Min-Offset', `${offset}`);
+  return url;
 }
 
 /** Returns whether the error of a transfer may come from a node without the routes for files. Such a node asks a visitor

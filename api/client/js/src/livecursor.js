@@ -42,7 +42,7 @@ export class LiveCursor {
   call() {
     const { session, requiredOffset } = this.#caller;
     const reached = session.cluster === this.cluster ? this.at : 0; // The offsets of another cluster do not carry over.
-    return { reads: true, body: this.#body, query: { min_offset: Math.max(requiredOffset, reached) } };
+    return { reads: true, body: this.#body, minOffset: Math.max(requiredOffset, reached) };
   }
 
   idleTimeout() { return IDLE_TIMEOUT; }

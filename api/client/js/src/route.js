@@ -221,5 +221,11 @@ export function boundStaleness({ node, repeats }, headers) {
 function wouldAddPreflight({ url }, headers) {
   const origin = globalThis.location?.origin;
   if (origin === undefined || `${url}/`.startsWith(`${origin}/`)) return false;
-  return !['Authorization', 'Content-Type', 'Idempotency-Key'].some(name => headers.has(name));
+  return !needsPreflight(headers);
+}
+
+/** Returns whether a request to another origin needs a CORS preflight, whatever other headers it gets.
+ *  @type {(headers: Headers) => boolean} */
+export function needsPreflight(headers) {
+  return ['Authorization', 'Content-Type', 'Idempotency-Key'].some(name => headers.has(name));
 }
