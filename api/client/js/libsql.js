@@ -4,7 +4,7 @@
  * The interface of libSQL's client on top of a KissVDB client, for Drizzle, Kysely, Prisma and other libraries.
  *
  *     const db = new KissVDB('http://10.0.0.1:9917', { key });
- *     const orm = drizzle(libsql(db), { schema });
+ *     const orm = drizzle({ client: libsql(db) });
  *     for await (const { rows } of live(db, orm.select().from(schema.orders))) show(rows);
  *
  * Statements fail over, take effect once and read their own writes, as all calls of that client do.
@@ -1192,7 +1192,7 @@ async function runAtomically(connection, statements, readOnly, keysOn) {
  */
 export function live(db, query, options = {}) {
   const database = new Database(db, options), { intMode } = database;
-  const compiled = /** @type {any} */ (query)?.prepare?.() ?? query;
+  const builder = /** @type {any} */ (query), compiled = builder?.prepare?.() ?? builder?._prepare?.() ?? query;
   if (typeof compiled?.getQuery !== 'function') {
     throw new TypeError('live takes a query of Drizzle that has not been awaited, such as orm.select().from(table)');
   }
@@ -1201,7 +1201,7 @@ export function live(db, query, options = {}) {
   async function* results() {
     try {
       for await (const { offset, results: [reply] } of changes) {
-        yield { offset, rows: compiled.mapResult(new Rows(reply, intMode), true) }; // Drizzle maps a batch in this way.
+        yield { offset, rows: mapRows(compiled, new Rows(reply, intMode)) };
       }
     } catch (error) {
       throw translate(error);
@@ -1214,4 +1214,16 @@ export function live(db, query, options = {}) {
     generator[name] = (/** @type {any} */ value) => changes.return().then(() => finish(value));
   }
   return generator;
+}
+
+/** Returns the value of a prepared query, in the way in which Drizzle maps the results of a batch.
+ *  @type {(compiled: any, result: Rows) => any} */
+function mapRows(compiled, result) {
+  if (compiled.mapResult) return compiled.mapResult(result, true); // Only Drizzle 0.x has this method.
+  const { executeMethod, mode, mapper = (/** @type {unknown[]} */ rows) => rows } = compiled;
+  if (executeMethod === 'run') return result;
+  const rows = result.rows.map(row => (mode === 'arrays' ? Array.from(row) : { ...row }));
+  if (executeMethod === 'values') return rows;
+  if (executeMethod === 'get') return rows.length ? mapper(rows.slice(0, 1))[0] : undefined;
+  return mapper(rows);
 }

@@ -2,7 +2,7 @@
  * The interface of libSQL's client on top of a KissVDB client, for Drizzle, Kysely, Prisma and other libraries.
  *
  *     const db = new KissVDB('http://10.0.0.1:9917', { key });
- *     const orm = drizzle(libsql(db), { schema });
+ *     const orm = drizzle({ client: libsql(db) });
  *     for await (const { rows } of live(db, orm.select().from(schema.orders))) show(rows);
  *
  * Statements fail over, take effect once and read their own writes, as all calls of that client do.

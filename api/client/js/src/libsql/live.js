@@ -19,7 +19,7 @@ import { prepare } from './statement.js';
  */
 export function live(db, query, options = {}) {
   const database = new Database(db, options), { intMode } = database;
-  const compiled = /** @type {any} */ (query)?.prepare?.() ?? query;
+  const builder = /** @type {any} */ (query), compiled = builder?.prepare?.() ?? builder?._prepare?.() ?? query;
   if (typeof compiled?.getQuery !== 'function') {
     throw new TypeError('live takes a query of Drizzle that has not been awaited, such as orm.select().from(table)');
   }
@@ -28,7 +28,7 @@ export function live(db, query, options = {}) {
   async function* results() {
     try {
       for await (const { offset, results: [reply] } of changes) {
-        yield { offset, rows: compiled.mapResult(new Rows(reply, intMode), true) }; // Drizzle maps a batch in this way.
+        yield { offset, rows: mapRows(compiled, new Rows(reply, intMode)) };
       }
     } catch (error) {
       throw translate(error);
@@ -41,4 +41,16 @@ export function live(db, query, options = {}) {
     generator[name] = (/** @type {any} */ value) => changes.return().then(() => finish(value));
   }
   return generator;
+}
+
+/** Returns the value of a prepared query, in the way in which Drizzle maps the results of a batch.
+ *  @type {(compiled: any, result: Rows) => any} */
+function mapRows(compiled, result) {
+  if (compiled.mapResult) return compiled.mapResult(result, true); // Only Drizzle 0.x has this method.
+  const { executeMethod, mode, mapper = (/** @type {unknown[]} */ rows) => rows } = compiled;
+  if (executeMethod === 'run') return result;
+  const rows = result.rows.map(row => (mode === 'arrays' ? Array.from(row) : { ...row }));
+  if (executeMethod === 'values') return rows;
+  if (executeMethod === 'get') return rows.length ? mapper(rows.slice(0, 1))[0] : undefined;
+  return mapper(rows);
 }
