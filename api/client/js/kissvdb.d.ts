@@ -1512,15 +1512,15 @@ export type Node = {
     /**
      * the readiness probe in progress
      */
-    asked?: Promise<boolean> | undefined;
+    asked: Shared<Promise<boolean>>;
     /**
      * when a readiness probe has last succeeded
      */
     readyAt?: number | undefined;
     /**
-     * the shared ping in progress
+     * the ping in progress
      */
-    pinged?: Promise<boolean> | undefined;
+    pinged: Shared<Promise<boolean>>;
     /**
      * the cluster and member id that it has last presented
      */
@@ -1655,6 +1655,18 @@ declare class Credential {
     replace(error: unknown, { request, writes, unknown, anyUser }: Attempt): Promise<boolean>;
     #private;
 }
+/**
+ * A value that the first call creates, and that later calls share. On workerd, they share it only until the next
+ * microtask, because nothing else shows that they belong to the same incoming request.
+ * @template T
+ */
+declare class Shared<T> {
+    /** @type {T | undefined} */ value: T | undefined;
+    /** Returns the value, which it creates if there is none.
+     *  @param {() => T} create */
+    get(create: () => T): T;
+    forget: () => void;
+}
 /** The latency measurements of a node, in ms. */
 declare class Distance {
     /** The duration of the fastest ping, or Infinity if no ping was answered. */
@@ -1706,9 +1718,9 @@ declare class Standing {
  * @typedef {object} Node
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
- * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {Shared<Promise<boolean>>} asked the readiness probe in progress
  * @property {number} [readyAt] when a readiness probe has last succeeded
- * @property {Promise<boolean>} [pinged] the shared ping in progress
+ * @property {Shared<Promise<boolean>>} pinged the ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
  * @property {Distance} distance

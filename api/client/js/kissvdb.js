@@ -1174,6 +1174,31 @@ function answerOf({ statusCode: status, headers }, parts, limit) {
   return { status, ok: status >= 200 && status < 300, headers: { get }, text };
 }
 
+// State that concurrent calls share, and that depends on the I/O of one of them.
+
+/** Whether this is workerd, the runtime of Cloudflare Workers. There, timers and connections belong to the incoming request
+ *  that has created them, and end with it. Any other request that waits for them hangs. */
+const IS_WORKERD = 'WebSocketPair' in globalThis;
+
+/**
+ * A value that the first call creates, and that later calls share. On workerd, they share it only until the next
+ * microtask, because nothing else shows that they belong to the same incoming request.
+ * @template T
+ */
+class Shared {
+  /** @type {T | undefined} */ value;
+
+  /** Returns the value, which it creates if there is none.
+   *  @param {() => T} create */
+  get(create) {
+    if (this.value === undefined && IS_WORKERD) queueMicrotask(this.forget);
+    this.value ??= create();
+    return this.value;
+  }
+
+  forget = () => { this.value = undefined; };
+}
+
 // Combines concurrent calls: reads into one batch_get, and writes into one transaction.
 
 /**
@@ -1191,8 +1216,8 @@ const REFUSAL_PAUSE = 1_000;
 
 /** One combiner for reads and one for writes. Clients that use the same instance may share requests. */
 class Combiners {
-  reads = new Combiner();
-  writes = new Combiner();
+  /** @type {Shared<Combiner>} */ reads = new Shared();
+  /** @type {Shared<Combiner>} */ writes = new Shared();
 }
 
 /**
@@ -1204,8 +1229,10 @@ class Combiners {
  */
 async function combine(caller, call, alone) {
   const { parse, idempotency_key, signal } = caller.options, { shares, query, body } = call;
-  const reads = typeof shares === 'string', combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+  const reads = typeof shares === 'string';
   if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
+  if (IS_WORKERD && signal && !reads) return alone(call); // The writes of other requests could not wait for a stray.
+  const combiner = (reads ? caller.combiners.reads : caller.combiners.writes).get(() => new Combiner());
   if (!combiner.busy) return combiner.track(alone(call));
 
   const json = stringify(body); // Encode the body now, because the caller may change it afterwards.
@@ -1214,7 +1241,7 @@ async function combine(caller, call, alone) {
   // Fetch the token here, because it may depend on the caller's asynchronous context.
   const credential = caller.credentialOf(call), token = await credential.token();
   signal?.throwIfAborted();
-  const send = inThisContext((offer, signal) => sendGroup(caller.with({ signal }), token, reads, offer));
+  const send = inThisContext((offer, signal) => sendGroup(caller.with({ signal }), combiner, token, reads, offer));
   /** @type {(settled: Promise<void>) => Error} */
   const stray = settled => {
     caller.strays.add(/** @type {object} */ (shares), settled);
@@ -1277,9 +1304,8 @@ function operationOf({ shares, query }, json) {
   return Object.keys(query ?? {}).length ? undefined : `${start}}`;
 }
 
-/** @type {(caller: Caller, token: string, reads: boolean, offer: Offer) => Promise<any[]>} */
-async function sendGroup(caller, token, reads, offer) {
-  const combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+/** @type {(caller: Caller, combiner: Combiner, token: string, reads: boolean, offer: Offer) => Promise<any[]>} */
+async function sendGroup(caller, combiner, token, reads, offer) {
   const credential = new Credential(caller.options, { token: Promise.resolve(token) });
   const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
   const group = {
@@ -4747,9 +4773,9 @@ const DISCOVERY_RETRY = 5_000;
  * @typedef {object} Node
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
- * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {Shared<Promise<boolean>>} asked the readiness probe in progress
  * @property {number} [readyAt] when a readiness probe has last succeeded
- * @property {Promise<boolean>} [pinged] the shared ping in progress
+ * @property {Shared<Promise<boolean>>} pinged the ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
  * @property {Distance} distance
@@ -4775,9 +4801,9 @@ class Nodes {
   /** @type {Node | undefined} The endpoint, if there is only one. */
   #home;
   /** @type {Node[]} */ #discovered = [];
-  /** @type {Promise<unknown> | undefined} Exists during the first refresh of the membership. */
-  #discovering;
-  /** @type {Promise<boolean> | undefined} */ #failover;
+  /** @type {Shared<Promise<unknown>>} Has a value during the first refresh of the membership. */
+  #discovering = new Shared();
+  /** @type {Shared<Promise<boolean>>} */ #failover = new Shared();
   /** @type {Node[]} */ #near = [];
   /** @type {Contact | undefined} */ #contact;
   #turn = 0;
@@ -4837,7 +4863,7 @@ class Nodes {
   /** Returns the healthy nodes, apart from the current one and those in `failed`. It waits for the first discovery.
    *  @type {(failed: Node[]) => Promise<Node[]>} */
   async healthyOthers(failed) {
-    await this.#discovering;
+    await this.#discovering.value;
     const others = this.#all.filter(node => node !== this.current && isCandidate(node, failed));
     const healthy = await Promise.all(others.map(node => this.healthy(node)));
     return others.filter((_, i) => healthy[i]);
@@ -4873,7 +4899,7 @@ class Nodes {
   #checkContact() { if (this.#all.every(node => node.standing.unfit)) this.#contact?.doubt(); }
 
   async #pingAll() {
-    await this.#discovering;
+    await this.#discovering.value;
     await Promise.all(this.#all.map(node => this.#probe(node, '/v1/health', DISTANT_TIMEOUT)));
   }
 
@@ -4903,14 +4929,14 @@ class Nodes {
   /** Returns whether there may be a node that is not stale, apart from those in `failed`.
    *  @param {Node[]} failed */
   mayHaveFresh(failed) {
-    return this.#discovering !== undefined || this.#all.some(node => isCandidate(node, failed));
+    return this.#discovering.value !== undefined || this.#all.some(node => isCandidate(node, failed));
   }
 
   /** Looks for a node to use in place of one that has turned out to be stale. It returns as soon as one responds. If
    *  none does, `mayHaveFresh` is false afterwards, and requests go to the stale node.
    *  @type {(stale: Node, failed: Node[]) => Promise<void>} */
   async leaveStale(stale, failed) {
-    await this.#discovering;
+    await this.#discovering.value;
     if (!stale.standing.stale) return; // The node has caught up, or a proxy has other nodes behind it.
     const search = async (/** @type {Node} */ node) => (await this.#provesFresh(node) ? node : Promise.reject(node));
     // The stale node is asked too, because a second response may reveal that it is a proxy.
@@ -4942,8 +4968,7 @@ class Nodes {
     failed.up = false;
     this.#near = this.#near.filter(node => node !== failed);
     if (this.current !== failed) return true;
-    this.#failover ??= this.#replace(failed).finally(() => { this.#failover = undefined; });
-    return this.#failover;
+    return this.#failover.get(() => this.#replace(failed).finally(this.#failover.forget));
   }
 
   /** @param {Node} failed */
@@ -4988,8 +5013,7 @@ class Nodes {
   /** Returns whether a node responds. Concurrent callers share one ping.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   ping(node, timeout = this.#probeTimeout(node)) {
-    node.pinged ??= this.#probe(node, '/v1/health', timeout).finally(() => { node.pinged = undefined; });
-    return node.pinged;
+    return node.pinged.get(() => this.#probe(node, '/v1/health', timeout).finally(node.pinged.forget));
   }
 
   /** Returns whether a node is ready. Concurrent callers share one probe, and a recent success is reused.
@@ -4997,15 +5021,14 @@ class Nodes {
   ready(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
     if (node.up && start - (node.readyAt ?? -Infinity) < PROBE_TTL) return Promise.resolve(true);
-    node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
+    return node.asked.get(() => this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
       else this.#near = this.#near.filter(other => other !== node);
       node.readyAt = ready ? performance.now() : undefined;
-      node.asked = undefined;
+      node.asked.forget();
       node.up = ready;
       return ready;
-    });
-    return node.asked;
+    }));
   }
 
   /** Returns how long a probe of a node may take.
@@ -5054,7 +5077,7 @@ class Nodes {
     if (!first) return;
     const wait = until(performance.now() + DISTANT_TIMEOUT);
     refreshed.then(() => wait.abort());
-    this.#discovering = aborted(wait.signal).then(() => { this.#discovering = undefined; });
+    this.#discovering.get(() => aborted(wait.signal).then(this.#discovering.forget));
   }
 
   /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored. A node is
@@ -5083,7 +5106,9 @@ class Nodes {
 }
 
 /** @type {(url: string) => Node} */
-function newNode(url) { return { url, distance: new Distance(), standing: new Standing() }; }
+function newNode(url) {
+  return { url, asked: new Shared(), pinged: new Shared(), distance: new Distance(), standing: new Standing() };
+}
 
 /** Returns whether a node is ready, responds and is not stale, as far as is known.
  *  @type {(node: Node) => boolean} */

@@ -5,6 +5,7 @@ import { Credential } from './credential.js';
 import { KissVDBError } from './error.js';
 import { fetchWhole } from './http.js';
 import { Literal, parseCounters, stringify } from './json.js';
+import { IS_WORKERD, Shared } from './shared.js';
 
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Caller} Caller */
@@ -27,8 +28,8 @@ const REFUSAL_PAUSE = 1_000;
 
 /** One combiner for reads and one for writes. Clients that use the same instance may share requests. */
 export class Combiners {
-  reads = new Combiner();
-  writes = new Combiner();
+  /** @type {Shared<Combiner>} */ reads = new Shared();
+  /** @type {Shared<Combiner>} */ writes = new Shared();
 }
 
 /**
@@ -40,8 +41,10 @@ export class Combiners {
  */
 export async function combine(caller, call, alone) {
   const { parse, idempotency_key, signal } = caller.options, { shares, query, body } = call;
-  const reads = typeof shares === 'string', combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+  const reads = typeof shares === 'string';
   if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
+  if (IS_WORKERD && signal && !reads) return alone(call); // The writes of other requests could not wait for a stray.
+  const combiner = (reads ? caller.combiners.reads : caller.combiners.writes).get(() => new Combiner());
   if (!combiner.busy) return combiner.track(alone(call));
 
   const json = stringify(body); // Encode the body now, because the caller may change it afterwards.
@@ -50,7 +53,7 @@ export async function combine(caller, call, alone) {
   // Fetch the token here, because it may depend on the caller's asynchronous context.
   const credential = caller.credentialOf(call), token = await credential.token();
   signal?.throwIfAborted();
-  const send = inThisContext((offer, signal) => sendGroup(caller.with({ signal }), token, reads, offer));
+  const send = inThisContext((offer, signal) => sendGroup(caller.with({ signal }), combiner, token, reads, offer));
   /** @type {(settled: Promise<void>) => Error} */
   const stray = settled => {
     caller.strays.add(/** @type {object} */ (shares), settled);
@@ -113,9 +116,8 @@ function operationOf({ shares, query }, json) {
   return Object.keys(query ?? {}).length ? undefined : `${start}}`;
 }
 
-/** @type {(caller: Caller, token: string, reads: boolean, offer: Offer) => Promise<any[]>} */
-async function sendGroup(caller, token, reads, offer) {
-  const combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+/** @type {(caller: Caller, combiner: Combiner, token: string, reads: boolean, offer: Offer) => Promise<any[]>} */
+async function sendGroup(caller, combiner, token, reads, offer) {
   const credential = new Credential(caller.options, { token: Promise.resolve(token) });
   const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
   const group = {

@@ -4,6 +4,7 @@ import { RetryBudget } from './budget.js';
 import { Contact } from './contact.js';
 import { fetchWhole } from './http.js';
 import { Distance, PINGS_PER_ROUND, nearest } from './latency.js';
+import { Shared } from './shared.js';
 import { Standing } from './standing.js';
 import { aborted, unlessExiting, until } from './wait.js';
 
@@ -33,9 +34,9 @@ const DISCOVERY_RETRY = 5_000;
  * @typedef {object} Node
  * @property {string} url
  * @property {string} [id] the cluster and member id that a discovered node must present before it gets a request
- * @property {Promise<boolean>} [asked] the readiness probe in progress
+ * @property {Shared<Promise<boolean>>} asked the readiness probe in progress
  * @property {number} [readyAt] when a readiness probe has last succeeded
- * @property {Promise<boolean>} [pinged] the shared ping in progress
+ * @property {Shared<Promise<boolean>>} pinged the ping in progress
  * @property {string} [member] the cluster and member id that it has last presented
  * @property {boolean} [up] whether it is ready; it is unset until a discovered node is probed
  * @property {Distance} distance
@@ -61,9 +62,9 @@ export class Nodes {
   /** @type {Node | undefined} The endpoint, if there is only one. */
   #home;
   /** @type {Node[]} */ #discovered = [];
-  /** @type {Promise<unknown> | undefined} Exists during the first refresh of the membership. */
-  #discovering;
-  /** @type {Promise<boolean> | undefined} */ #failover;
+  /** @type {Shared<Promise<unknown>>} Has a value during the first refresh of the membership. */
+  #discovering = new Shared();
+  /** @type {Shared<Promise<boolean>>} */ #failover = new Shared();
   /** @type {Node[]} */ #near = [];
   /** @type {Contact | undefined} */ #contact;
   #turn = 0;
@@ -123,7 +124,7 @@ export class Nodes {
   /** Returns the healthy nodes, apart from the current one and those in `failed`. It waits for the first discovery.
    *  @type {(failed: Node[]) => Promise<Node[]>} */
   async healthyOthers(failed) {
-    await this.#discovering;
+    await this.#discovering.value;
     const others = this.#all.filter(node => node !== this.current && isCandidate(node, failed));
     const healthy = await Promise.all(others.map(node => this.healthy(node)));
     return others.filter((_, i) => healthy[i]);
@@ -159,7 +160,7 @@ export class Nodes {
   #checkContact() { if (this.#all.every(node => node.standing.unfit)) this.#contact?.doubt(); }
 
   async #pingAll() {
-    await this.#discovering;
+    await this.#discovering.value;
     await Promise.all(this.#all.map(node => this.#probe(node, '/v1/health', DISTANT_TIMEOUT)));
   }
 
@@ -189,14 +190,14 @@ export class Nodes {
   /** Returns whether there may be a node that is not stale, apart from those in `failed`.
    *  @param {Node[]} failed */
   mayHaveFresh(failed) {
-    return this.#discovering !== undefined || this.#all.some(node => isCandidate(node, failed));
+    return this.#discovering.value !== undefined || this.#all.some(node => isCandidate(node, failed));
   }
 
   /** Looks for a node to use in place of one that has turned out to be stale. It returns as soon as one responds. If
    *  none does, `mayHaveFresh` is false afterwards, and requests go to the stale node.
    *  @type {(stale: Node, failed: Node[]) => Promise<void>} */
   async leaveStale(stale, failed) {
-    await this.#discovering;
+    await this.#discovering.value;
     if (!stale.standing.stale) return; // The node has caught up, or a proxy has other nodes behind it.
     const search = async (/** @type {Node} */ node) => (await this.#provesFresh(node) ? node : Promise.reject(node));
     // The stale node is asked too, because a second response may reveal that it is a proxy.
@@ -228,8 +229,7 @@ export class Nodes {
     failed.up = false;
     this.#near = this.#near.filter(node => node !== failed);
     if (this.current !== failed) return true;
-    this.#failover ??= this.#replace(failed).finally(() => { this.#failover = undefined; });
-    return this.#failover;
+    return this.#failover.get(() => this.#replace(failed).finally(this.#failover.forget));
   }
 
   /** @param {Node} failed */
@@ -274,8 +274,7 @@ export class Nodes {
   /** Returns whether a node responds. Concurrent callers share one ping.
    *  @type {(node: Node, timeout?: number) => Promise<boolean>} */
   ping(node, timeout = this.#probeTimeout(node)) {
-    node.pinged ??= this.#probe(node, '/v1/health', timeout).finally(() => { node.pinged = undefined; });
-    return node.pinged;
+    return node.pinged.get(() => this.#probe(node, '/v1/health', timeout).finally(node.pinged.forget));
   }
 
   /** Returns whether a node is ready. Concurrent callers share one probe, and a recent success is reused.
@@ -283,15 +282,14 @@ export class Nodes {
   ready(node, timeout = this.#probeTimeout(node)) {
     const start = performance.now();
     if (node.up && start - (node.readyAt ?? -Infinity) < PROBE_TTL) return Promise.resolve(true);
-    node.asked ??= this.#probe(node, '/readyz', timeout).then(ready => {
+    return node.asked.get(() => this.#probe(node, '/readyz', timeout).then(ready => {
       if (ready) node.distance.probeTook = performance.now() - start;
       else this.#near = this.#near.filter(other => other !== node);
       node.readyAt = ready ? performance.now() : undefined;
-      node.asked = undefined;
+      node.asked.forget();
       node.up = ready;
       return ready;
-    });
-    return node.asked;
+    }));
   }
 
   /** Returns how long a probe of a node may take.
@@ -340,7 +338,7 @@ export class Nodes {
     if (!first) return;
     const wait = until(performance.now() + DISTANT_TIMEOUT);
     refreshed.then(() => wait.abort());
-    this.#discovering = aborted(wait.signal).then(() => { this.#discovering = undefined; });
+    this.#discovering.get(() => aborted(wait.signal).then(this.#discovering.forget));
   }
 
   /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored. A node is
@@ -369,7 +367,9 @@ export class Nodes {
 }
 
 /** @type {(url: string) => Node} */
-function newNode(url) { return { url, distance: new Distance(), standing: new Standing() }; }
+function newNode(url) {
+  return { url, asked: new Shared(), pinged: new Shared(), distance: new Distance(), standing: new Standing() };
+}
 
 /** Returns whether a node is ready, responds and is not stale, as far as is known.
  *  @type {(node: Node) => boolean} */
