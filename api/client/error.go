@@ -121,6 +121,14 @@ func newError(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Operation: -1}
 }
 
+// namingMethod returns a node's message, but recommends a method if the message recommends another route.
+func namingMethod(message string) string {
+	return strings.NewReplacer(
+		"only reads: send it to /v1/sql/query", "only reads: run it with Query",
+		"writes: queries only read, /v1/sql/exec writes", "writes: run it with Exec",
+	).Replace(message)
+}
+
 // responseError converts an unsuccessful response to an error.
 func responseError(res *response) *Error {
 	var body struct {
@@ -136,7 +144,7 @@ func responseError(res *response) *Error {
 		replayed: res.header.Get("Idempotency-Replayed") != "",
 	}
 	if json.Unmarshal(res.body, &body) == nil && body.Error != "" {
-		e.Code, e.Message, e.Leader, e.SQLiteCode = body.Error, body.Message, body.Leader, body.SQLiteCode
+		e.Code, e.Message, e.Leader, e.SQLiteCode = body.Error, namingMethod(body.Message), body.Leader, body.SQLiteCode
 		if body.Operation != nil {
 			e.Operation = *body.Operation
 		}

@@ -22,16 +22,6 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
     match: boolean;
 }[];
 /**
- * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
- *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
- *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
- *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'unavailable'
- *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
- *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost' | 'switch_held'} Code
- *   as described in docs/HTTP.md
- */
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
-/**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
  *
  * - `unreachable`: no node responded.

@@ -116,6 +116,12 @@ function fieldOf(line) {
 
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome the result of one write in a batch */
 
+/** Maps the messages with which a node recommends another route to messages that recommend a method. */
+const WRONG_METHOD = new Map([
+  ['the statement only reads: send it to /v1/sql/query', 'the statement only reads: run it with db.query'],
+  ['the statement writes: queries only read, /v1/sql/exec writes', 'the statement writes: run it with db.exec'],
+]);
+
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
  *
@@ -132,7 +138,7 @@ export class KissVDBError extends Error {
    * @param {{status?: number, cause?: unknown, date?: number, retry_after_ms?: number}} [details]
    */
   constructor({ error, message, retryable = false, operation, request_id, sqlite_code }, details = {}) {
-    super(message, { cause: details.cause });
+    super(WRONG_METHOD.get(message) ?? message, { cause: details.cause });
     this.name = 'KissVDBError';
     this.code = error;
     /** The HTTP status; undefined if there was no response. */

@@ -92,9 +92,18 @@ _CLASSES: Dict[str, Type[Error]] = {
     "unknown_outcome": UnknownOutcome,
 }
 
+# Maps the messages with which a node recommends another route to messages that recommend a method.
+_WRONG_METHOD = {
+    "the statement only reads: send it to /v1/sql/query":
+        "the statement only reads: run it with db.query",
+    "the statement writes: queries only read, /v1/sql/exec writes":
+        "the statement writes: run it with db.execute",
+}
+
 
 def new_error(code: str, message: str, sqlite_code: Optional[str] = None) -> Error:
     """Return an error of the class for its code."""
+    message = _WRONG_METHOD.get(message, message)
     error = _CLASSES.get(sqlite_code or "", _CLASSES.get(code, Error))(code, message)
     error.sqlite_code = sqlite_code or ""
     return error
