@@ -19,7 +19,7 @@ var programTiers = [][]string{
 	{""},
 	{"commands"},
 	{"bench", "deploy", "mcp", "server", "transfer"},
-	{"transfer/folder", "transfer/partial", "transfer/sqldump"},
+	{"deploy/rowtype", "transfer/folder", "transfer/partial", "transfer/sqldump"},
 	{"transfer/bulk", "transfer/formats"},
 	{"transfer/sqldb"},
 	{"child", "keypair", "otlp", "settings", "systemd", "transfer/row", "tuning"},

@@ -10,8 +10,10 @@ export function literal(value: any): {
     $literal: any;
 };
 /** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
- *  @type {(number: number) => unknown} */
-export function real(number: number): unknown;
+ *  @type {(number: number) => {valueOf(): number}} */
+export function real(number: number): {
+    valueOf(): number;
+};
 /**
  * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
  * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
@@ -513,11 +515,12 @@ export class KissVDB {
         max_attempts?: number | undefined;
     } | undefined): Queue<T_4>;
     /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
-     *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
-    query<T_5 extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T_5[]>;
+     *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
+     *    => Promise<T[]>} */
+    query<T_5 extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params | undefined): Promise<T_5[]>;
     /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
-     *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
-    rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
+     *  @type {(sql: string & Undeclared<KissVDB>, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+    rows(sql: string & Undeclared<KissVDB>, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
     /**
      * Yields the rows of a read-only statement, and yields them again when they have changed, until the loop exits:
      *
@@ -525,10 +528,10 @@ export class KissVDB {
      *
      * The rows equal the result of `query` at `offset`. States may be skipped, but the latest always arrives. A live query
      * fails over and renews its token as a view does, and then yields the current rows, even if they have not changed.
-     * @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params)
+     * @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
      *   => AsyncGenerator<{offset: number, rows: T[]}, void>}
      */
-    live<T_6 extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): AsyncGenerator<{
+    live<T_6 extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params | undefined): AsyncGenerator<{
         offset: number;
         rows: T_6[];
     }, void, any>;
@@ -536,7 +539,7 @@ export class KissVDB {
      *  `T` lists the type of each statement's rows.
      *  @type {<T extends Record<string, any>[] = Record<string, any>[],
      *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-     *    statements: readonly {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+     *    statements: readonly {sql: string & Undeclared<KissVDB>, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
     liveAll<T_7 extends Record<string, any>[] = Record<string, any>[], R extends Typed<LiveResults<{
         rows: Record<string, any>[];
     }>> = Typed<{
@@ -545,16 +548,18 @@ export class KissVDB {
             rows: T_7[I][];
         }; };
     }>>(statements: readonly {
-        sql: string;
+        sql: string & Undeclared<KissVDB>;
         params?: Params | undefined;
     }[]): AsyncGenerator<R["type"], void, any>;
     /** Runs an SQL statement that writes. `T` is the type of the rows of `RETURNING`.
      *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-     *    sql: string, params?: Params, options?: Expectation) => Promise<R['type']>} */
-    exec<T_8 extends Record<string, any> = Record<string, any>, R_1 extends Typed<Result<Record<string, any>>> = Typed<Result<T_8>>>(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<R_1["type"]>;
+     *    sql: string & Undeclared<KissVDB>, params?: Params, options?: Expectation) => Promise<R['type']>} */
+    exec<T_8 extends Record<string, any> = Record<string, any>, R_1 extends Typed<Result<Record<string, any>>> = Typed<Result<T_8>>>(sql: string & Undeclared<KissVDB>, params?: Params | undefined, options?: Expectation | undefined): Promise<R_1["type"]>;
     /** Runs SQL statements in one transaction.
-     *  @type {(statements: readonly Statement[]) => Promise<Result[]>} */
-    execAll(statements: readonly Statement[]): Promise<Result[]>;
+     *  @type {(statements: readonly (Statement & {sql: Undeclared<KissVDB>})[]) => Promise<Result[]>} */
+    execAll(statements: readonly (Statement & {
+        sql: Undeclared<KissVDB>;
+    })[]): Promise<Result[]>;
     /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
      *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
@@ -563,23 +568,23 @@ export class KissVDB {
     /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
      *  The time in which bytes are being transferred does not count toward `retry_ms`.
      *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-     *    name: string, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
-    upload<T_9 extends Record<string, any> = Record<string, any>, R_2 extends Typed<Result<Record<string, any>>> = Typed<Result<T_9>>>(name: string, blob: Blob, params?: FileParams | undefined, options?: {
+     *    name: string & Undeclared<KissVDB>, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
+    upload<T_9 extends Record<string, any> = Record<string, any>, R_2 extends Typed<Result<Record<string, any>>> = Typed<Result<T_9>>>(name: string & Undeclared<KissVDB>, blob: Blob, params?: FileParams | undefined, options?: {
         type?: string | undefined;
     } | undefined): Promise<R_2["type"]>;
     /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
      *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
      *  page's origin. Set `keep_type` only for files that you trust.
-     *  @type {(name: string, params?: FileParams, options?: {keep_type?: boolean})
+     *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams, options?: {keep_type?: boolean})
      *    => Promise<(Blob & {name?: string}) | undefined>} */
-    download(name: string, params?: FileParams | undefined, options?: {
+    download(name: string & Undeclared<KissVDB>, params?: FileParams | undefined, options?: {
         keep_type?: boolean | undefined;
     } | undefined): Promise<(Blob & {
         name?: string | undefined;
     }) | undefined>;
     /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
-     *  @type {(name: string, params?: FileParams) => string} */
-    fileURL(name: string, params?: FileParams | undefined): string;
+     *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams) => string} */
+    fileURL(name: string & Undeclared<KissVDB>, params?: FileParams | undefined): string;
     /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
      *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could
      *  abort the next statement.
@@ -1147,6 +1152,78 @@ export type Call = {
         retract: () => void;
     } | undefined;
 };
+/**
+ * is empty in a program without declarations. With them,
+ *   it matches no value, so that a mistyped call cannot fall back on a method's unchecked signature.
+ */
+export type Undeclared<D> = { [Name in keyof D & "~calls"]: never; };
+/**
+ * the value of a parameter of a call
+ */
+export type CallValue = string | number | bigint | boolean | null | Date | Uint8Array | readonly unknown[] | {
+    blob: string;
+} | {
+    valueOf(): number;
+};
+/**
+ * the entry of the call that `S` names, or undefined
+ */
+export type DeclaredCall<C, S, Prefix extends string = "CALL "> = S extends `${Prefix}${infer Name}` ? Name extends keyof C ? C[Name] : undefined : undefined;
+/**
+ * is `S`, unless that is a literal that calls an unknown name; then it lists the known calls
+ */
+export type CheckedText<C, S, Prefix extends string = "CALL "> = S extends `${Prefix}${string}` ? {} extends Record<S, 0> ? S : DeclaredCall<C, S, Prefix> extends undefined ? `${Prefix}${keyof C & string}` : S : S;
+/**
+ * arguments that begin with the parameters `P`, which may be omitted or `None` if `P` requires nothing
+ */
+export type ParamsFirst<P, None, Rest extends unknown[]> = {} extends P ? [params?: P | None, ...rest: Rest] : [params: P, ...rest: Rest];
+/**
+ * the arguments that follow the text
+ */
+export type CallArguments<C, S, Rest extends unknown[] = []> = DeclaredCall<C, S, "CALL "> extends {
+    params: infer P;
+} ? ParamsFirst<P, readonly [], Rest> : [params?: Params | undefined, ...rest: Rest];
+/**
+ * a row of a call, or `T` for other SQL
+ */
+export type CallRow<C, S, T = Record<string, any>> = DeclaredCall<C, S, "CALL "> extends {
+    row: infer Row;
+} ? Row : T;
+export type StatementParams<C, S> = DeclaredCall<C, S, "CALL "> extends {
+    params: infer P;
+} ? {} extends P ? {
+    params?: readonly [] | P | undefined;
+} : {
+    params: P;
+} : {
+    params?: Params | undefined;
+};
+/**
+ * a statement for each text
+ */
+export type CallStatements<C, Texts extends readonly string[], Further = unknown> = readonly [...{ [I in keyof Texts]: {
+    sql: CheckedText<C, Texts[I], "CALL ">;
+} & StatementParams<C, Texts[I]> & Further; }];
+/**
+ * the parameters `P` as a URL carries them, without those that the request fills in another way
+ */
+export type InQueryString<P, Filled> = P extends unknown ? string extends keyof P ? P : keyof P extends Filled ? Record<string, never> : { [Name in Exclude<keyof P, Filled>]: string | number | bigint | Date; } : never;
+/**
+ * the arguments that follow the name and the blob of a file
+ */
+export type FileArguments<C, S, Filled, Rest extends unknown[] = []> = DeclaredCall<C, S, ""> extends {
+    params: infer P;
+} ? ParamsFirst<InQueryString<P, Filled>, never, Rest> : [params?: FileParams | undefined, ...rest: Rest];
+/**
+ * a value in the result of an upload, where a blob is base64
+ */
+export type UploadedValue<V> = V extends Uint8Array ? string : V;
+/**
+ * a row of a declared upload, or else `T`
+ */
+export type UploadRow<C, S, T> = DeclaredCall<C, S, ""> extends {
+    row: infer Row;
+} ? { [Name in keyof Row]: UploadedValue<Row[Name]>; } : T;
 export type Question = {
     /**
      * up to 4 KiB

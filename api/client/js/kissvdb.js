@@ -260,7 +260,7 @@ class Literal {
 }
 
 /** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
- *  @type {(number: number) => unknown} */
+ *  @type {(number: number) => {valueOf(): number}} */
 export function real(number) {
   if (!Number.isFinite(number)) throw invalid(`${number} is not a finite number`);
   return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
@@ -2258,6 +2258,99 @@ function updatesIn(method, path, body) {
   const operations = path === '/v1/tx' && Array.isArray(body?.operations) ? body.operations : [];
   return operations.filter((/** @type {any} */ operation) => operation?.op === 'doc.update');
 }
+
+// The types with which the declarations of `kissvdb deploy --types` check calls.
+//
+// The declarations add the property `~calls` to KissVDB, and a second signature to each method that takes calls. Below,
+// `C` is a table that maps the name of each call to its `params` and its `row`.
+// `S` is the type of an SQL text, or of a name if `Prefix` is empty.
+
+/**
+ * @template D the client
+ * @typedef {{[Name in keyof D & '~calls']: never}} Undeclared is empty in a program without declarations. With them,
+ *   it matches no value, so that a mistyped call cannot fall back on a method's unchecked signature.
+ */
+
+/**
+ * @typedef {string | number | bigint | boolean | null | Date | Uint8Array | readonly unknown[] | {blob: string}
+ *   | {valueOf(): number}} CallValue the value of a parameter of a call
+ */
+
+/**
+ * @template C, S
+ * @template {string} [Prefix='CALL ']
+ * @typedef {S extends `${Prefix}${infer Name}` ? Name extends keyof C ? C[Name] : undefined : undefined
+ * } DeclaredCall the entry of the call that `S` names, or undefined
+ */
+
+/**
+ * @template C, S
+ * @template {string} [Prefix='CALL ']
+ * @typedef {S extends `${Prefix}${string}`
+ *   ? {} extends Record<S, 0> ? S : DeclaredCall<C, S, Prefix> extends undefined ? `${Prefix}${keyof C & string}` : S
+ *   : S} CheckedText is `S`, unless that is a literal that calls an unknown name; then it lists the known calls
+ */
+
+/**
+ * @template P, None
+ * @template {unknown[]} Rest
+ * @typedef {{} extends P ? [params?: P | None, ...rest: Rest] : [params: P, ...rest: Rest]
+ * } ParamsFirst arguments that begin with the parameters `P`, which may be omitted or `None` if `P` requires nothing
+ */
+
+/**
+ * @template C, S
+ * @template {unknown[]} [Rest=[]]
+ * @typedef {DeclaredCall<C, S> extends {params: infer P} ? ParamsFirst<P, readonly [], Rest> : [params?: Params, ...rest: Rest]
+ * } CallArguments the arguments that follow the text
+ */
+
+/**
+ * @template C, S
+ * @template [T=Record<string, any>]
+ * @typedef {DeclaredCall<C, S> extends {row: infer Row} ? Row : T} CallRow a row of a call, or `T` for other SQL
+ */
+
+/**
+ * @template C, S
+ * @typedef {DeclaredCall<C, S> extends {params: infer P} ? {} extends P ? {params?: P | readonly []} : {params: P}
+ *   : {params?: Params}} StatementParams
+ */
+
+/**
+ * @template C
+ * @template {readonly string[]} Texts
+ * @template [Further=unknown]
+ * @typedef {readonly [...{[I in keyof Texts]: {sql: CheckedText<C, Texts[I]>} & StatementParams<C, Texts[I]> & Further}]
+ * } CallStatements a statement for each text
+ */
+
+/**
+ * @template P, Filled
+ * @typedef {P extends unknown ? string extends keyof P ? P : keyof P extends Filled ? Record<string, never>
+ *   : {[Name in Exclude<keyof P, Filled>]: FileParams[string]} : never
+ * } InQueryString the parameters `P` as a URL carries them, without those that the request fills in another way
+ */
+
+/**
+ * @template C, S, Filled
+ * @template {unknown[]} [Rest=[]]
+ * @typedef {DeclaredCall<C, S, ''> extends {params: infer P} ? ParamsFirst<InQueryString<P, Filled>, never, Rest>
+ *   : [params?: FileParams, ...rest: Rest]} FileArguments the arguments that follow the name and the blob of a file
+ */
+
+/**
+ * @template V
+ * @typedef {V extends Uint8Array ? string : V} UploadedValue a value in the result of an upload, where a blob is base64
+ */
+
+/**
+ * @template C, S, T
+ * @typedef {DeclaredCall<C, S, ''> extends {row: infer Row} ? {[Name in keyof Row]: UploadedValue<Row[Name]>} : T
+ * } UploadRow a row of a declared upload, or else `T`
+ */
+
+export {};
 
 // Questions to a collection of documents, and the status of its embedding.
 
@@ -5985,11 +6078,12 @@ export class KissVDB {
   }
 
   /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
-   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
+   *    => Promise<T[]>} */
   async query(sql, params = []) { return new SQL(this).query(sql, params); }
 
   /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
-   *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+   *  @type {(sql: string & Undeclared<KissVDB>, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params = []) { yield* new SQL(this).rows(sql, params); }
 
   /**
@@ -5999,7 +6093,7 @@ export class KissVDB {
    *
    * The rows equal the result of `query` at `offset`. States may be skipped, but the latest always arrives. A live query
    * fails over and renews its token as a view does, and then yields the current rows, even if they have not changed.
-   * @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params)
+   * @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
    *   => AsyncGenerator<{offset: number, rows: T[]}, void>}
    */
   live(sql, params = []) { return stoppable(this.#caller, caller => liveQuery(caller, sql, params)); }
@@ -6008,16 +6102,16 @@ export class KissVDB {
    *  `T` lists the type of each statement's rows.
    *  @type {<T extends Record<string, any>[] = Record<string, any>[],
    *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-   *    statements: readonly {sql: string, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+   *    statements: readonly {sql: string & Undeclared<KissVDB>, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
   liveAll(statements) { return stoppable(this.#caller, caller => liveRows(caller, statements)); }
 
   /** Runs an SQL statement that writes. `T` is the type of the rows of `RETURNING`.
    *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-   *    sql: string, params?: Params, options?: Expectation) => Promise<R['type']>} */
+   *    sql: string & Undeclared<KissVDB>, params?: Params, options?: Expectation) => Promise<R['type']>} */
   async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
 
   /** Runs SQL statements in one transaction.
-   *  @type {(statements: readonly Statement[]) => Promise<Result[]>} */
+   *  @type {(statements: readonly (Statement & {sql: Undeclared<KissVDB>})[]) => Promise<Result[]>} */
   async execAll(statements) { return new SQL(this).execAll(statements); }
 
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
@@ -6027,18 +6121,18 @@ export class KissVDB {
   /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
    *  The time in which bytes are being transferred does not count toward `retry_ms`.
    *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-   *    name: string, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
+   *    name: string & Undeclared<KissVDB>, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
   upload(name, blob, params = {}, options = {}) { return uploadFile(this.#caller, name, blob, params, options); }
 
   /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
    *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
    *  page's origin. Set `keep_type` only for files that you trust.
-   *  @type {(name: string, params?: FileParams, options?: {keep_type?: boolean})
+   *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams, options?: {keep_type?: boolean})
    *    => Promise<(Blob & {name?: string}) | undefined>} */
   download(name, params = {}, options = {}) { return downloadFile(this.#caller, name, params, options); }
 
   /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
-   *  @type {(name: string, params?: FileParams) => string} */
+   *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams) => string} */
   fileURL(name, params = {}) { return urlOfFile(this.#caller, name, params); }
 
   /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It

@@ -14,16 +14,30 @@
  * @property {boolean} [keep_previous] keep the rows and the offset of the same client until the next result arrives
  */
 /**
+ * @template C, S
+ * @typedef {import('./kissvdb.js').DeclaredCall<C, S> extends {params: infer P}
+ *   ? import('./kissvdb.js').CallArguments<C, S, [options?: LiveOptions]>
+ *     | [params: {[Name in keyof P]: P[Name] | undefined}, options: LiveOptions & {enabled: boolean}]
+ *   : [params?: import('./kissvdb.js').Params, options?: LiveOptions]
+ * } LiveArguments the arguments that follow the text; a hook that may be disabled may lack the values of its parameters
+ */
+/**
+ * @template {import('./kissvdb.js').KissVDB} D
+ * @typedef {Required<D> extends {'~calls': {queries: infer C}}
+ *   ? <T extends Record<string, any> = Record<string, any>, S extends string = string>(
+ *     db: Pick<D, 'live'>, sql: import('./kissvdb.js').CheckedText<C, S>, ...args: LiveArguments<C, S>)
+ *     => Live<import('./kissvdb.js').CallRow<C, S, T>>
+ *   : <T extends Record<string, any> = Record<string, any>>(
+ *     db: Pick<D, 'live'>, sql: string, params?: import('./kissvdb.js').Params, options?: LiveOptions) => Live<T>
+ * } LiveHook the type of `useLive`, with and without the declarations of `kissvdb deploy --types`
+ */
+/**
  * Follows a live query for as long as the component is mounted, and renders the component again when the rows change.
  * The query starts again when `db`, `sql` or a value in `params` changes. On a server, it is loading and sends nothing.
- * @template {Record<string, any>} [T=Record<string, any>]
- * @param {Pick<import('./kissvdb.js').KissVDB, 'live'>} db must be the same object in every render
- * @param {string} sql
- * @param {import('./kissvdb.js').Params} [params]
- * @param {LiveOptions} [options]
- * @returns {Live<T>}
+ * `db` must be the same object in every render.
+ * @type {LiveHook<import('./kissvdb.js').KissVDB>}
  */
-export function useLive<T extends Record<string, any> = Record<string, any>>(db: Pick<import('./kissvdb.js').KissVDB, 'live'>, sql: string, params?: import("./kissvdb.js").Params | undefined, options?: LiveOptions | undefined): Live<T>;
+export const useLive: LiveHook<import('./kissvdb.js').KissVDB>;
 /**
  * the state of a live query
  */
@@ -60,3 +74,19 @@ export type LiveOptions = {
      */
     keep_previous?: boolean | undefined;
 };
+/**
+ * the arguments that follow the text; a hook that may be disabled may lack the values of its parameters
+ */
+export type LiveArguments<C, S> = import("./kissvdb.js").DeclaredCall<C, S, "CALL "> extends {
+    params: infer P;
+} ? import("./kissvdb.js").CallArguments<C, S, [options?: LiveOptions | undefined]> | [params: { [Name in keyof P]: P[Name] | undefined; }, options: LiveOptions & {
+    enabled: boolean;
+}] : [params?: import("./kissvdb.js").Params | undefined, options?: LiveOptions | undefined];
+/**
+ * the type of `useLive`, with and without the declarations of `kissvdb deploy --types`
+ */
+export type LiveHook<D extends import("./kissvdb.js").KissVDB> = Required<D> extends {
+    '~calls': {
+        queries: infer C;
+    };
+} ? <T extends Record<string, any> = Record<string, any>, S extends string = string>(db: Pick<D, 'live'>, sql: import("./kissvdb.js").CheckedText<C, S, "CALL ">, ...args: LiveArguments<C, S>) => Live<import("./kissvdb.js").CallRow<C, S, T>> : <T_1 extends Record<string, any> = Record<string, any>>(db: Pick<D, 'live'>, sql: string, params?: import('./kissvdb.js').Params, options?: LiveOptions) => Live<T_1>;

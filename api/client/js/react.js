@@ -34,16 +34,32 @@ const ON_OUTAGE = Symbol.for('kissvdb.onOutage');
  */
 
 /**
+ * @template C, S
+ * @typedef {import('./kissvdb.js').DeclaredCall<C, S> extends {params: infer P}
+ *   ? import('./kissvdb.js').CallArguments<C, S, [options?: LiveOptions]>
+ *     | [params: {[Name in keyof P]: P[Name] | undefined}, options: LiveOptions & {enabled: boolean}]
+ *   : [params?: import('./kissvdb.js').Params, options?: LiveOptions]
+ * } LiveArguments the arguments that follow the text; a hook that may be disabled may lack the values of its parameters
+ */
+
+/**
+ * @template {import('./kissvdb.js').KissVDB} D
+ * @typedef {Required<D> extends {'~calls': {queries: infer C}}
+ *   ? <T extends Record<string, any> = Record<string, any>, S extends string = string>(
+ *     db: Pick<D, 'live'>, sql: import('./kissvdb.js').CheckedText<C, S>, ...args: LiveArguments<C, S>)
+ *     => Live<import('./kissvdb.js').CallRow<C, S, T>>
+ *   : <T extends Record<string, any> = Record<string, any>>(
+ *     db: Pick<D, 'live'>, sql: string, params?: import('./kissvdb.js').Params, options?: LiveOptions) => Live<T>
+ * } LiveHook the type of `useLive`, with and without the declarations of `kissvdb deploy --types`
+ */
+
+/**
  * Follows a live query for as long as the component is mounted, and renders the component again when the rows change.
  * The query starts again when `db`, `sql` or a value in `params` changes. On a server, it is loading and sends nothing.
- * @template {Record<string, any>} [T=Record<string, any>]
- * @param {Pick<import('./kissvdb.js').KissVDB, 'live'>} db must be the same object in every render
- * @param {string} sql
- * @param {import('./kissvdb.js').Params} [params]
- * @param {LiveOptions} [options]
- * @returns {Live<T>}
+ * `db` must be the same object in every render.
+ * @type {LiveHook<import('./kissvdb.js').KissVDB>}
  */
-export function useLive(db, sql, params = [], options = {}) {
+export const useLive = (db, sql, params = [], options = {}) => {
   const { enabled = true, keep_previous = false, ...others } = options ?? {}, [unknown] = Object.keys(others);
   if (unknown) throw new TypeError(`useLive has the options enabled and keep_previous, but not ${unknown}`);
   if (enabled && typeof db?.live !== 'function') throw new TypeError('useLive takes a client first, as in useLive(db, sql, params)');
@@ -78,7 +94,7 @@ export function useLive(db, sql, params = [], options = {}) {
     };
   }, [query]);
   return useMemo(() => ({ rows, offset, error, loading, retry }), [rows, offset, error, loading]);
-}
+};
 
 /**
  * Follows a live query until the returned function is called. `show` receives each result. It receives an error without

@@ -18,6 +18,7 @@ type Deploy struct {
 	Baseline   *string       `placeholder:"FILE" help:"Record the migrations up to FILE, which another tool has run, and run nothing."`
 	Allow      []string      `placeholder:"FILE" sep:"none" help:"Deploy this migration or set although it looks like a mistake. Can be repeated."`
 	PublicSet  string        `name:"public-sql-set" env:"PUBLIC_SQL_SET" default:"public" placeholder:"NAME" help:"Warn of the statements in this set that no visitor can call."`
+	Types      *string       `placeholder:"FILE" help:"Write TypeScript declarations for the sets to FILE, also in a dry run."`
 	DryRun     bool          `help:"Run and check everything, and then roll it back."`
 	Timeout    time.Duration `default:"10m" help:"How long the deployment may take. Other SQL writes wait meanwhile."`
 }
@@ -27,7 +28,7 @@ func (*Deploy) Help() string {
 	return "Runs the migrations that have not run yet, in the order of their names, and replaces each statement set NAME " +
 		"by statements/NAME.sql. If anything fails, nothing changes. Examples:\n\n" +
 		"  kissvdb deploy db --dry-run\n" +
-		"  kissvdb deploy db\n" +
+		"  kissvdb deploy db --types src/calls.d.ts\n" +
 		"  kissvdb deploy --migrations prisma/migrations"
 }
 
@@ -40,6 +41,13 @@ func (c *Deploy) Run(ctx context.Context, s *Session) error {
 	baseline, err := optionalName("--baseline", c.Baseline)
 	if err != nil {
 		return err
+	}
+	types, err := optionalName("--types", c.Types)
+	if err != nil {
+		return err
+	}
+	if types != "" && baseline != "" {
+		return usage.Invalid("--types", "cannot be combined with --baseline, which deploys no set")
 	}
 	if c.Dir == "" && folder == "" {
 		return usage.Invalid(`expected "<dir>"`, "name a directory, or another tool's folder with --migrations")
@@ -60,8 +68,7 @@ func (c *Deploy) Run(ctx context.Context, s *Session) error {
 		warn(fmt.Sprintf("%s is ignored: only %s and statements/*.sql are deployed", path, migrations))
 	}
 	report, err := dir.Deploy(ctx, s.Client, deploy.Options{
-		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: baseline, Allow: c.Allow, Warn: warn,
-		PublicSet: c.PublicSet,
+		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: baseline, Allow: c.Allow, PublicSet: c.PublicSet, Types: types, Warn: warn,
 	})
 	if err != nil {
 		return err

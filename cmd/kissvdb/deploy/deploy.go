@@ -42,6 +42,11 @@
 //	fulltext.go     broken full-text tables
 //	deletions.go    the tables that have lost rows
 //	compile.go      compiling the texts of sets
+//
+// These files describe the sets to TypeScript:
+//
+//	types.go         writing the file
+//	declarations.go  its content
 package deploy
 
 import (
@@ -70,6 +75,8 @@ type Options struct {
 	Allow []string
 	// PublicSet, if not empty, names the set that visitors call.
 	PublicSet string
+	// Types, if not empty, is the file that gets the TypeScript declarations for the sets, also in a dry run.
+	Types string
 	// Warn, if not nil, is called for each probable mistake that does not stop the deployment.
 	Warn func(message string)
 }
@@ -150,13 +157,26 @@ func (p *deployment) attempt(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	report.DryRun = options.DryRun
-	if options.DryRun || report.Empty() && len(report.Renamed) == 0 {
-		return report, nil
+	if options.Types != "" {
+		err = writeTypes(ctx, tx, options.Types, func() error { return commit(ctx, tx, report) })
+	} else {
+		err = commit(ctx, tx, report)
 	}
-	if err := tx.Commit(ctx); err != nil {
-		return nil, fmt.Errorf("commit: %w", err)
+	if err != nil {
+		return nil, err
 	}
 	return report, nil
+}
+
+// commit commits tx, unless the report is that of a dry run or has no changes.
+func commit(ctx context.Context, tx *client.SQLTx, report *Report) error {
+	if report.DryRun || report.Empty() && len(report.Renamed) == 0 {
+		return nil
+	}
+	if err := tx.Commit(ctx); err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	return nil
 }
 
 // begin begins a transaction that holds the write lock. It waits for the lock even beyond the client's retry period,

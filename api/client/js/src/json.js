@@ -32,7 +32,7 @@ export class Literal {
 }
 
 /** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
- *  @type {(number: number) => unknown} */
+ *  @type {(number: number) => {valueOf(): number}} */
 export function real(number) {
   if (!Number.isFinite(number)) throw invalid(`${number} is not a finite number`);
   return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
