@@ -1189,6 +1189,18 @@ export type CallArguments<C, S, Rest extends unknown[] = []> = DeclaredCall<C, S
 export type CallRow<C, S, T = Record<string, any>> = DeclaredCall<C, S, "CALL "> extends {
     row: infer Row;
 } ? Row : T;
+/**
+ * the result of a write, which always has `rows` if a row has columns
+ */
+export type ResultWith<Row> = {} extends Row ? Result<Row> : Omit<Result, 'rows'> & {
+    rows: Row[];
+};
+/**
+ * the result of a write
+ */
+export type CallResult<C, S, T = Record<string, any>> = DeclaredCall<C, S, "CALL "> extends {
+    row: infer Row;
+} ? ResultWith<Row> : Result<T>;
 export type StatementParams<C, S> = DeclaredCall<C, S, "CALL "> extends {
     params: infer P;
 } ? {} extends P ? {
@@ -1219,11 +1231,11 @@ export type FileArguments<C, S, Filled, Rest extends unknown[] = []> = DeclaredC
  */
 export type UploadedValue<V> = V extends Uint8Array ? string : V;
 /**
- * a row of a declared upload, or else `T`
+ * the result of an upload
  */
-export type UploadRow<C, S, T> = DeclaredCall<C, S, ""> extends {
+export type UploadResult<C, S, T> = DeclaredCall<C, S, ""> extends {
     row: infer Row;
-} ? { [Name in keyof Row]: UploadedValue<Row[Name]>; } : T;
+} ? ResultWith<{ [Name in keyof Row]: UploadedValue<Row[Name]>; }> : Result<T>;
 export type Question = {
     /**
      * up to 4 KiB

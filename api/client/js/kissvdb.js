@@ -2312,6 +2312,18 @@ function updatesIn(method, path, body) {
  */
 
 /**
+ * @template Row
+ * @typedef {{} extends Row ? Result<Row> : Omit<Result, 'rows'> & {rows: Row[]}
+ * } ResultWith the result of a write, which always has `rows` if a row has columns
+ */
+
+/**
+ * @template C, S
+ * @template [T=Record<string, any>]
+ * @typedef {DeclaredCall<C, S> extends {row: infer Row} ? ResultWith<Row> : Result<T>} CallResult the result of a write
+ */
+
+/**
  * @template C, S
  * @typedef {DeclaredCall<C, S> extends {params: infer P} ? {} extends P ? {params?: P | readonly []} : {params: P}
  *   : {params?: Params}} StatementParams
@@ -2346,8 +2358,8 @@ function updatesIn(method, path, body) {
 
 /**
  * @template C, S, T
- * @typedef {DeclaredCall<C, S, ''> extends {row: infer Row} ? {[Name in keyof Row]: UploadedValue<Row[Name]>} : T
- * } UploadRow a row of a declared upload, or else `T`
+ * @typedef {DeclaredCall<C, S, ''> extends {row: infer Row} ? ResultWith<{[Name in keyof Row]: UploadedValue<Row[Name]>}>
+ *   : Result<T>} UploadResult the result of an upload
  */
 
 export {};

@@ -6,6 +6,7 @@
 
 /** @typedef {import('./file.js').FileParams} FileParams */
 /** @typedef {import('./sql.js').Params} Params */
+/** @template [T=Record<string, any>] @typedef {import('./sql.js').Result<T>} Result */
 
 /**
  * @template D the client
@@ -54,6 +55,18 @@
  */
 
 /**
+ * @template Row
+ * @typedef {{} extends Row ? Result<Row> : Omit<Result, 'rows'> & {rows: Row[]}
+ * } ResultWith the result of a write, which always has `rows` if a row has columns
+ */
+
+/**
+ * @template C, S
+ * @template [T=Record<string, any>]
+ * @typedef {DeclaredCall<C, S> extends {row: infer Row} ? ResultWith<Row> : Result<T>} CallResult the result of a write
+ */
+
+/**
  * @template C, S
  * @typedef {DeclaredCall<C, S> extends {params: infer P} ? {} extends P ? {params?: P | readonly []} : {params: P}
  *   : {params?: Params}} StatementParams
@@ -88,8 +101,8 @@
 
 /**
  * @template C, S, T
- * @typedef {DeclaredCall<C, S, ''> extends {row: infer Row} ? {[Name in keyof Row]: UploadedValue<Row[Name]>} : T
- * } UploadRow a row of a declared upload, or else `T`
+ * @typedef {DeclaredCall<C, S, ''> extends {row: infer Row} ? ResultWith<{[Name in keyof Row]: UploadedValue<Row[Name]>}>
+ *   : Result<T>} UploadResult the result of an upload
  */
 
 export {};
