@@ -118,6 +118,7 @@ var floorPlan = map[string][]string{
 		"replication", "replication/consensus", "replication/failpoint", "replication/identity", "replication/peer",
 		"replication/replay",
 	},
+	"e2e/calltypes":      {},
 	"e2e/check":          {"node/embedding/embeddingtest"},
 	"e2e/clients":        {},
 	"e2e/cluster":        {},
@@ -344,6 +345,7 @@ var testImports = map[string][]string{
 		"e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "fsm/record", "internal/task",
 		"node/embedding/embeddingtest",
 	},
+	"e2e/calltypes": {"api/client", "e2e/harness"},
 	"e2e/clients": {
 		"api", "api/access", "api/client", "api/client/clienttest", "fsm/idempotency", "internal/ports", "node",
 		"node/embedding/embeddingtest",

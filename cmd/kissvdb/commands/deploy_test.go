@@ -28,6 +28,8 @@ func TestDeploy(t *testing.T) {
 		{args: []string{"deploy"}, code: exitUsage, stderr: `kissvdb: expected "<dir>"`},
 		{args: []string{"deploy", dir, "--timeout", "0s"}, code: exitUsage, stderr: "kissvdb: --timeout: "},
 		{args: []string{"deploy", dir, "--baseline="}, code: exitUsage, stderr: "kissvdb: --baseline: must not be empty"},
+		{args: []string{"deploy", dir, "--types="}, code: exitUsage, stderr: "kissvdb: --types: must not be empty"},
+		{args: []string{"deploy", dir, "--types=a.d.ts", "--baseline=1.sql"}, code: exitUsage, stderr: "kissvdb: --types: cannot be combined"},
 		{args: []string{"deploy", dir}, code: exitError, stderr: "kissvdb: " + dir + " has nothing to deploy"},
 		{args: []string{"deploy", dir + "/bad"}, code: exitError, stderr: "kissvdb: " + dir + "/bad/migrations/1.sql:2: no such table: t\n"},
 		{args: []string{"deploy", dir + "/good", "--dry-run", "-o", "json"}, stdout: `{"migrations":["1.sql"],"sets":[{"set":"app","added":["all"]}],"dry_run":true}` + "\n"},

@@ -68,7 +68,13 @@ func (e environment) statement(p phrase) relation {
 	if !target.checksWrites {
 		return nil
 	}
-	s := &scope{env: e, sources: []source{{name, target.columns}}}
+	columns := slices.Clone(target.columns)
+	for i, c := range columns {
+		if c.kinds&FiniteReal != 0 {
+			columns[i].kinds |= SmallInteger // RETURNING can see a whole REAL as the integer that SQLite stores for it.
+		}
+	}
+	s := &scope{env: e, sources: []source{{name, columns}}}
 	return s.results(returned).withBare(0)
 }
 
