@@ -60,7 +60,7 @@ func affinityKinds(typeName string) Kinds {
 		return Text
 	case contains("blob"):
 		return Blob
-	case contains("real", "floa", "doub"):
+	case contains("real", "floa", "doub"): //nolint:misspell // SQLite looks for these four letters.
 		return float
 	}
 	return number
