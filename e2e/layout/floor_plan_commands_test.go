@@ -18,7 +18,7 @@ const program = "cmd/kissvdb"
 var programTiers = [][]string{
 	{""},
 	{"commands"},
-	{"bench", "deploy", "mcp", "server", "transfer"},
+	{"bench", "deploy", "devsignin", "mcp", "server", "transfer"},
 	{"deploy/rowtype", "transfer/folder", "transfer/partial", "transfer/sqldump"},
 	{"transfer/bulk", "transfer/formats"},
 	{"transfer/sqldb"},

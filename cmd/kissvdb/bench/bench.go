@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"strings"
 	"time"
@@ -39,7 +40,9 @@ const requestTimeout = 15 * time.Second
 type Config struct {
 	Endpoints []string // URLs of nodes; Run finds the leader through them
 	Key       string   // the API key, or empty if the cluster requires none
-	Op        string
+	// Dial, if not nil, opens the connections.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Op   string
 	// To selects the nodes that receive the requests or serve the streams: ToLeader or ToAll.
 	To string
 	// Consistency is the consistency level of reads: "local" or "linearizable".
@@ -161,17 +164,25 @@ func findTargets(cfg Config) (targets, error) {
 		if err != nil {
 			return found, err
 		}
-		found.used = append(found.used, newTarget(address, cfg.Key))
+		found.used = append(found.used, cfg.target(address))
 	}
 	leader, err := findLeader(found.used)
 	if err != nil {
 		return found, err
 	}
-	found.leader = newTarget(leader, cfg.Key)
+	found.leader = cfg.target(leader)
 	if cfg.To == ToLeader {
 		found.used = []target{found.leader}
 	}
 	return found, nil
+}
+
+func (cfg *Config) target(address string) target {
+	t := newTarget(address, cfg.Key)
+	if cfg.Dial != nil {
+		t.dial = cfg.Dial
+	}
+	return t
 }
 
 // addressOf returns the host:port of an endpoint that is written as http://host:port or host:port.

@@ -3,6 +3,7 @@ package bench
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -42,6 +43,7 @@ func newConn(t target, timeout time.Duration) *conn {
 type target struct {
 	address string
 	head    []byte // header lines of every request
+	dial    func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func newTarget(address, key string) target {
@@ -49,7 +51,7 @@ func newTarget(address, key string) target {
 	if key != "" {
 		head += "Authorization: Bearer " + key + "\r\n"
 	}
-	return target{address: address, head: []byte(head)}
+	return target{address: address, head: []byte(head), dial: (&net.Dialer{Timeout: requestTimeout}).DialContext}
 }
 
 // appendRequest appends a complete request. body may be nil.
@@ -118,7 +120,7 @@ func (c *conn) close() {
 
 func (c *conn) send(request []byte) (status int, chunked bool, length int, err error) {
 	if c.tcp == nil {
-		if c.tcp, err = net.DialTimeout("tcp", c.target.address, c.timeout); err != nil {
+		if c.tcp, err = c.target.dial(context.Background(), "tcp", c.target.address); err != nil {
 			return 0, false, 0, err
 		}
 		c.in = bufio.NewReaderSize(c.tcp, connBuffer)

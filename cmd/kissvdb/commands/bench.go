@@ -62,9 +62,15 @@ func (c *Bench) Run(ctx context.Context, p *Program) error {
 	if len(endpoints) == 1 {
 		endpoints[0] = devFallback(endpoints[0])
 	}
+	var dial dialer
+	target := Target{Endpoint: settings.Endpoint{APIKey: c.APIKey}}
+	if dev := target.devAccess(endpoints); dev != nil {
+		c.APIKey, dial = dev.apiKey, dev.dial
+	}
 	report, err := bench.Run(ctx, bench.Config{
 		Endpoints:   endpoints,
 		Key:         string(c.APIKey),
+		Dial:        dial,
 		Op:          c.Op,
 		To:          c.To,
 		Consistency: c.Consistency,

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -34,6 +35,8 @@ const retryTimeout = 10 * time.Second
 type Target struct {
 	settings.Endpoint
 	TLSCA settings.Path `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"HTTP API:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
+
+	keyless bool // true if an empty --api-key asks for requests without a key
 }
 
 // Cluster holds the flags with which a command connects to a cluster.
@@ -43,12 +46,24 @@ type Cluster struct {
 }
 
 // AfterApply discards KISSVDB_ENDPOINTS if the command line selects the local node with --port, --bind or
-// --unsafe-bind.
+// --unsafe-bind. It also notes an empty --api-key.
 func (c *Cluster) AfterApply(ctx *kong.Context) error {
 	if countFlags(ctx, "endpoints") == 0 && countFlags(ctx, "port", "bind", "unsafe-bind") > 0 {
 		c.Endpoints = nil
 	}
+	c.keyless = c.APIKey == "" && countFlags(ctx, "api-key") > 0
 	return nil
+}
+
+// parseCluster returns the cluster that the given flags and the environment select.
+func parseCluster(flags []string, env settings.Environment) (*Cluster, error) {
+	cluster := &Cluster{}
+	parser, err := newParser(cluster, env, io.Discard, func(int) {})
+	if err != nil {
+		return nil, err
+	}
+	_, err = parser.Parse(flags)
+	return cluster, err
 }
 
 // urls returns the endpoints that the user has specified, or else the URL of the local node.
@@ -90,6 +105,10 @@ func (t *Target) open(urls []string, retryFor time.Duration) (*client.Client, er
 // clientConfig returns the configuration of a client for the cluster at urls.
 func (t *Target) clientConfig(urls []string, retryFor time.Duration) (client.Config, error) {
 	cfg := client.Config{Endpoints: urls, APIKey: string(t.APIKey), RetryFor: retryFor}
+	if dev := t.devAccess(urls); dev != nil {
+		cfg.APIKey, cfg.HTTP = string(dev.apiKey), dev.httpClient()
+		return cfg, nil
+	}
 	if t.secure() || slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(url, "https:") }) {
 		dial, err := t.dialTLS()
 		if err != nil {
@@ -102,6 +121,14 @@ func (t *Target) clientConfig(urls []string, retryFor time.Duration) (client.Con
 		}}
 	}
 	return cfg, nil
+}
+
+// devAccess returns nil unless the user has left the key to the "kissvdb dev --app" at urls.
+func (t *Target) devAccess(urls []string) *devAccess {
+	if t.APIKey != "" || t.keyless {
+		return nil
+	}
+	return findDevAccess(urls)
 }
 
 func (t *Target) secure() bool { return t.TLSCert != "" || t.TLSCA != "" }

@@ -16,7 +16,9 @@
 // These commands run and manage nodes:
 //
 //	serve.go, showconfig.go          serve, config
-//	dev.go                           dev
+//	dev.go, devgreeting.go           dev, and the instructions that it prints
+//	devapp.go, devdeploy.go          dev --app: its keys and its provider; its deployments
+//	devkey.go                        how commands get the key of dev --app
 //	devrecord.go, devrestart.go      how commands and restarted nodes find a running dev
 //	health.go, status.go, verify.go  health, status, verify
 //	members.go, vacuum.go            cluster, vacuum

@@ -190,11 +190,7 @@ func (l *partialLine) models(last string) (models []string, qualified bool) {
 func (l *partialLine) collections(
 	ctx context.Context, env settings.Environment, models []string, qualified bool,
 ) (all []string) {
-	var cluster Cluster
-	parser, err := newParser(&cluster, env, io.Discard, func(int) {})
-	if err == nil {
-		_, err = parser.Parse(l.connection)
-	}
+	cluster, err := parseCluster(l.connection, env)
 	if err != nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -59,21 +60,31 @@ func (c *Deploy) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	warn := func(message string) { fmt.Fprintf(s.Stderr, "warning: %s\n", results.Printable(message)) }
-	migrations := "migrations/*.sql"
-	if folder != "" {
-		migrations = "the migrations in " + folder
-	}
-	for _, path := range dir.Ignored {
-		warn(fmt.Sprintf("%s is ignored: only %s and statements/*.sql are deployed", path, migrations))
-	}
+	warnIgnored(s.Stderr, dir.Ignored, folder)
 	report, err := dir.Deploy(ctx, s.Client, deploy.Options{
-		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: baseline, Allow: c.Allow, PublicSet: c.PublicSet, Types: types, Warn: warn,
+		DryRun: c.DryRun, Timeout: c.Timeout, Baseline: baseline, Allow: c.Allow,
+		PublicSet: c.PublicSet, Types: types, Warn: warnTo(s.Stderr),
 	})
 	if err != nil {
 		return err
 	}
 	return s.Out.Note(report, "%s", describeDeployment(report))
+}
+
+// warnTo returns a function that prints the warnings of a deployment.
+func warnTo(stderr io.Writer) func(message string) {
+	return func(message string) { fmt.Fprintf(stderr, "warning: %s\n", results.Printable(message)) }
+}
+
+// warnIgnored names the files that are not deployed. folder is the value of --migrations.
+func warnIgnored(stderr io.Writer, paths []string, folder string) {
+	migrations := "migrations/*.sql"
+	if folder != "" {
+		migrations = "the migrations in " + folder
+	}
+	for _, path := range paths {
+		warnTo(stderr)(fmt.Sprintf("%s is ignored: only %s and statements/*.sql are deployed", path, migrations))
+	}
 }
 
 // optionalName returns the value of an option, or "" if it is absent. An empty value, as from an unset variable of the

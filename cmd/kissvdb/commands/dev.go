@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -26,33 +27,37 @@ const (
 	// devPortStep is the distance between the API ports of consecutive nodes. A node's peer port is its API
 	// port plus one.
 	devPortStep  = 10
+	devMaxNodes  = 9 // the limit of --nodes
 	devReadyTime = 60 * time.Second
 	devReadyPoll = 50 * time.Millisecond
 )
 
-// ignoredBind is shown if BIND_ADDR asks for more than loopback, as it does in the image.
-const ignoredBind = "These nodes listen only on loopback, and ignore BIND_ADDR. If they run in a container, its host cannot\n" +
-	"reach them: use kissvdb serve or docker-compose.yml instead.\n"
-
 // Dev runs a cluster of separate processes on this machine.
 type Dev struct {
+	App       settings.Path   `placeholder:"DIR" help:"Develop the application whose migrations and statements are in this folder."`
 	Nodes     int64           `default:"3" max:"9" help:"Number of nodes."`
 	DataDir   settings.Path   `default:"./data" help:"Folder for the data, with a folder for each node in it."`
 	Ephemeral bool            `help:"Use a temporary folder for the data, and delete it at the end."`
 	Port      int64           `default:"9917" max:"65000" help:"API port of the first node. The next nodes use ports 10 higher each. The peer port is always one above the API port."`
-	APIKey    settings.Secret `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key that every request must have. Unset leaves the API open."`
+	APIKey    settings.Secret `env:"RUSTKISS_API_KEY,API_KEY,KISSVDB_API_KEY" placeholder:"KEY" help:"Key that every request must have. Unset leaves the API open, except with --app."`
 	TokenKey  settings.Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs access tokens, if the API requires a key. Unset is the API key."`
 	settings.SignIn
 	settings.Public
 	settings.Gates
 	settings.Embedding
+
+	keepsKey bool // true if the API key is generated, and kept with the data
 }
 
 // Help returns the long text of --help.
 func (*Dev) Help() string {
 	return "Starts each node as a separate process, so that you can kill one, and stops all of them on Ctrl-C. " +
-		"The nodes listen only on loopback. Other settings come from environment variables. Example:\n\n" +
-		"  kissvdb dev --ephemeral"
+		"The nodes listen only on loopback. Other settings come from environment variables.\n\n" +
+		"With --app, it deploys the folder, and deploys the statements again whenever you save them. It keeps an API key " +
+		"with the data, serves the set public to visitors and the set app to signed-in users, and runs an OpenID provider " +
+		"that needs no passwords, two ports above the first node. Examples:\n\n" +
+		"  kissvdb dev --ephemeral\n" +
+		"  kissvdb dev --app db"
 }
 
 // devNode is a node of the cluster: its settings and, once started, its process.
@@ -63,7 +68,16 @@ type devNode struct {
 	*child.Process
 }
 
-func (n *devNode) url() string { return "http://" + loopback(n.port) }
+func (n *devNode) url() string { return loopbackURL(n.port) }
+
+func urlsOf(nodes []*devNode) (urls []string) {
+	for _, node := range nodes {
+		urls = append(urls, node.url())
+	}
+	return urls
+}
+
+func loopbackURL(port int64) string { return "http://" + loopback(port) }
 
 func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.FormatInt(port, 10)) }
 
@@ -100,6 +114,25 @@ func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
 	if err := checkPortsFree(nodes); err != nil {
 		return err
 	}
+	unlock, err := lockDevData(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := c.keepAPIKey(); err != nil {
+		return err
+	}
+	// The nodes fetch the provider's keys when they start.
+	stopProvider, err := c.startProvider()
+	if err != nil {
+		return err
+	}
+	defer stopProvider()
+	return c.runNodes(ctx, p, nodes)
+}
+
+// runNodes starts the nodes, and supervises them until ctx ends.
+func (c *Dev) runNodes(ctx context.Context, p *Program, nodes []*devNode) error {
 	for _, node := range nodes {
 		if err := os.MkdirAll(node.dir, 0o755); err != nil {
 			return err
@@ -125,7 +158,7 @@ func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
 	if err != nil {
 		return err
 	}
-	defer awaitRestarted(ctx, dir)
+	defer awaitRestarted(ctx, string(c.DataDir))
 	defer group.Stop()
 	for _, node := range nodes {
 		if node.Process, err = group.Start(node.id, c.arguments(node, nodes)); err != nil {
@@ -154,25 +187,52 @@ func (c *Dev) Run(ctx context.Context, p *Program) (err error) {
 }
 
 // supervise is called once the cluster is ready. It writes the file through which client commands find the
-// nodes (see devRecord), prints instructions for the user, and then reports each node that exits, until ctx
-// ends. The callback restart returns the shell command that restarts a node.
+// nodes (see devRecord), deploys the application, prints instructions, and then reports each node that
+// exits, until ctx ends. The callback restart returns the shell command that restarts a node.
 func (c *Dev) supervise(
 	ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string,
 ) error {
-	record := devRecord{Cluster: view.ID}
-	for _, node := range nodes[1:] {
-		record.Others = append(record.Others, node.url())
-	}
-	if withdraw, err := record.publish(c.Port); err != nil {
-		fmt.Fprintf(p.Stderr, "warning: commands need --endpoints while n1 is down: %v\n", err)
+	if withdraw, err := c.record(view.ID, nodes).publish(c.Port); err != nil {
+		fmt.Fprintf(p.Stderr, "warning: commands need the API key, if any, and --endpoints while n1 is down: %v\n", err)
 	} else {
 		defer withdraw()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var deployments sync.WaitGroup
+	defer deployments.Wait()
+	defer cancel()
+	if c.App != "" {
+		cluster, err := client.Open(client.Config{
+			Endpoints: urlsOf(nodes), APIKey: string(c.APIKey), RetryFor: retryTimeout,
+			HTTP: (&devAccess{cluster: view.ID}).httpClient(),
+		})
+		if err != nil {
+			return err
+		}
+		deployer := &devDeployer{p: p, cluster: cluster, dir: string(c.App), command: c.deployCommand()}
+		deployer.start(ctx)
+		deployments.Go(func() {
+			defer cluster.Close()
+			deployer.follow(ctx)
+		})
 	}
 	if err := c.printInstructions(p, view, nodes); err != nil {
 		return err
 	}
 	watchNodes(ctx, p, nodes, restart)
 	return nil
+}
+
+// record returns the devRecord of the cluster with the given id.
+func (c *Dev) record(id string, nodes []*devNode) *devRecord {
+	record := &devRecord{Cluster: id, Others: urlsOf(nodes[1:])}
+	if c.App != "" && c.APIKey != "" {
+		record.APIKeyFile = c.keys()[0].file
+		if c.TokenKey != "" {
+			record.TokenKeyFile = c.keys()[1].file
+		}
+	}
+	return record
 }
 
 // plan returns the nodes with their names and ports.
@@ -189,15 +249,23 @@ func (c *Dev) plan() []*devNode {
 func checkPortsFree(nodes []*devNode) error {
 	for _, node := range nodes {
 		for _, port := range []int64{node.port, node.port + 1} {
-			listener, err := net.Listen("tcp", loopback(port))
+			listener, err := listenFor(node.id, port)
 			if err != nil {
-				return fmt.Errorf("port %d for %s: %w; stop what listens there or choose other ports with --port",
-					port, node.id, err)
+				return err
 			}
 			listener.Close()
 		}
 	}
 	return nil
+}
+
+// listenFor listens on a port of loopback. Its error names the port's user.
+func listenFor(user string, port int64) (net.Listener, error) {
+	listener, err := net.Listen("tcp", loopback(port))
+	if err != nil {
+		return nil, fmt.Errorf("port %d for %s: %w; stop what listens there or choose other ports with --port", port, user, err)
+	}
+	return listener, nil
 }
 
 // arguments returns the command line of a node.
@@ -225,7 +293,7 @@ type devKey struct {
 	value          settings.Secret
 }
 
-// keys returns the keys that the nodes need. The API key comes first, if there is one.
+// keys returns the keys that the nodes need. The API key comes first, and the token key second.
 func (c *Dev) keys() (keys []devKey) {
 	if c.APIKey != "" {
 		keys = append(keys, devKey{"RUSTKISS_API_KEY", filepath.Join(string(c.DataDir), "api-key"), c.APIKey})
@@ -327,38 +395,6 @@ func (c *Dev) waitReady(ctx context.Context, cluster *client.Client, nodes []*de
 		}
 	}
 	return nil
-}
-
-// printInstructions prints the addresses of the nodes and examples.
-func (c *Dev) printInstructions(p *Program, view *client.Cluster, nodes []*devNode) error {
-	first, second, third := nodes[0], nodes[1%len(nodes)], nodes[2%len(nodes)]
-	var head uint64
-	for _, member := range view.Members {
-		head = max(head, member.AppliedOffset)
-	}
-	key := ""
-	if c.APIKey != "" {
-		key = ` -H "Authorization: Bearer ` + c.keys()[0].inShell() + `"`
-	}
-	var text strings.Builder
-	fmt.Fprintf(&text, "\nThe cluster is ready; its data is in %s.\n\n", c.DataDir)
-	for _, node := range nodes {
-		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.PID())
-	}
-	if bind := p.env()["BIND_ADDR"]; bind != "" && !settings.IsLoopback(bind) {
-		text.WriteString("\n" + ignoredBind)
-	}
-	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n"+
-		"  curl -N%s '%s/v1/stream?since=%d'\n",
-		third.id, key, third.url(), head)
-	fmt.Fprintf(&text, "Write on %s:\n"+
-		"  curl%s -X PUT %s/v1/state/hello -H 'Content-Type: application/json' -d '{\"value\":\"world\"}'\n",
-		first.id, key, first.url())
-	fmt.Fprintf(&text, "Read your write on %s:\n  curl%s -H 'Kiss-Min-Offset: %d' %s/v1/state/hello\n",
-		second.id, key, head+1, second.url())
-	fmt.Fprintf(&text, "\nCtrl-C stops them all.\n\n")
-	_, err := fmt.Fprint(p.Stdout, text.String())
-	return err
 }
 
 // watchNodes reports each node that exits, with the command that restarts it, until ctx

@@ -23,6 +23,9 @@ const devProbeTimeout = 2 * time.Second
 type devRecord struct {
 	Cluster string   `json:"cluster"` // the cluster id
 	Others  []string `json:"others"`  // the URLs of all nodes except the first
+	// These files hold the keys of a cluster that was started with --app. They are empty for other clusters.
+	APIKeyFile   string `json:"api_key_file,omitempty"`
+	TokenKeyFile string `json:"token_key_file,omitempty"`
 }
 
 // devRecordPath returns the path of the devRecord for the cluster whose first node listens on port.

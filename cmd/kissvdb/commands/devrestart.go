@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -65,6 +66,22 @@ func awaitRestarted(ctx context.Context, dir string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), devStopTime)
 	defer cancel()
 	awaitLock(ctx, folder, syscall.LOCK_EX)
+}
+
+// lockDevData creates the folder of a cluster, and keeps a second dev from replacing the keys in it.
+func lockDevData(dir string) (unlock func(), err error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(filepath.Join(dir, "dev.lock"), os.O_RDONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if !tryLock(f, syscall.LOCK_EX) {
+		f.Close()
+		return nil, fmt.Errorf("another kissvdb dev uses %s; stop it or choose another folder with --data-dir", dir)
+	}
+	return func() { f.Close() }, nil
 }
 
 // tryLock locks f without waiting. It returns false only if another lock is in the way.

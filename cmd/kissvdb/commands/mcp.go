@@ -28,15 +28,16 @@ func (*MCP) Help() string {
 // Run serves until the standard input ends. It starts even if the cluster is down, because applications start their
 // servers long before they use them.
 func (c *MCP) Run(ctx context.Context, p *Program) error {
-	if _, err := c.credential(); err != nil {
+	if _, err := c.credential(""); err != nil {
 		return err
 	}
+	c.keyless = c.keyless || c.TokenFile != ""
 	cfg, err := c.clientConfig(c.urls(), retryTimeout)
 	if err != nil {
 		return err
 	}
 	cfg.Token = func() string {
-		token, err := c.credential()
+		token, err := c.credential(cfg.APIKey)
 		if err != nil {
 			p.report(ctx, err.Error())
 		}
@@ -52,9 +53,9 @@ func (c *MCP) Run(ctx context.Context, p *Program) error {
 }
 
 // credential returns the current token or API key. With a token file, it never falls back to the API key.
-func (c *MCP) credential() (string, error) {
+func (c *MCP) credential(apiKey string) (string, error) {
 	if c.TokenFile == "" {
-		return string(c.APIKey), nil
+		return apiKey, nil
 	}
 	text, err := os.ReadFile(string(c.TokenFile))
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // maxProxiedToken is the length of the longest token whose header line fits into nginx's default buffer.
 const maxProxiedToken = 8<<10 - len("Authorization: Bearer \r\n")
 
-// Token signs an access token locally, without contacting a node.
+// Token signs an access token locally.
 type Token struct {
 	Expires time.Duration      `default:"12h" help:"How long the token is valid."`
 	Read    []settings.Pattern `placeholder:"RESOURCE" help:"What its bearer may read."`
@@ -57,6 +57,7 @@ RULE is doc/COLLECTION or vector/COLLECTION, some of read, create, update and de
 
 // Run signs the token and prints it.
 func (c *Token) Run(_ context.Context, p *Program) error {
+	c.borrowDevKeys(p)
 	setting, key := "TOKEN_KEY (--token-key)", cmp.Or(c.TokenKey, c.APIKey)
 	if c.TokenKey == "" {
 		setting = "RUSTKISS_API_KEY (--api-key)"
@@ -94,6 +95,22 @@ func (c *Token) Run(_ context.Context, p *Program) error {
 	}
 	_, err = fmt.Fprintln(p.Stdout, token)
 	return err
+}
+
+// borrowDevKeys takes the keys of "kissvdb dev --app" if the user has given none, and other commands would connect to it.
+func (c *Token) borrowDevKeys(p *Program) {
+	if c.APIKey != "" || c.TokenKey != "" {
+		return
+	}
+	cluster, err := parseCluster(nil, p.env())
+	if err != nil {
+		return // The variables select no cluster.
+	}
+	urls := cluster.urls()
+	if dev := cluster.devAccess(urls); dev != nil {
+		c.APIKey, c.TokenKey = dev.apiKey, dev.tokenKey
+		fmt.Fprintf(p.Stderr, "note: no key is set, so the token is for the cluster of kissvdb dev at %s\n", urls[0])
+	}
 }
 
 // sqlClaim returns the claim that --sql-set, --statement and --sql-params describe, or the zero value if none is set.

@@ -26,6 +26,9 @@ type agenda struct {
 // readAgenda fails unless the migrations that have run are the first of the directory, and are unchanged. It gives
 // renamed migrations their new names in the history.
 func (d *Directory) readAgenda(ctx context.Context, tx *client.SQLTx, r *review) (*agenda, error) {
+	if d.setsOnly {
+		return &agenda{}, nil
+	}
 	history, err := readHistory(ctx, tx)
 	if err != nil {
 		return nil, err

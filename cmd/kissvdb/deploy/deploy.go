@@ -4,6 +4,7 @@
 // These files read the directory:
 //
 //	directory.go    the files of a directory
+//	saved.go        following a directory while it is edited
 //	folder.go       the migrations of another tool
 //	order.go        the order in which each tool runs them
 //	drizzle.go      the files that Drizzle does not run

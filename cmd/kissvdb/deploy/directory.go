@@ -28,6 +28,7 @@ type Directory struct {
 	downFiles  []*source // the files that never run, without their texts
 	programs   []*source // the numbered migrations that are not SQL, without their texts
 	journal    []string  // the tags in Drizzle's journal, or nil if the folder has none
+	setsOnly   bool      // true if the migrations have not been read
 	setFiles   []*source
 	sets       map[string]set
 }
@@ -48,7 +49,7 @@ func Read(dir, folder string) (*Directory, error) {
 		d.findIgnored(folder, "", "*/", "*/*/")
 	}
 	if dir != "" {
-		d.findIgnored(dir, "", "*/", migrationsDir+"/*/", migrationsDir+"/*/*/", statementsDir+"/*/")
+		d.findMisplaced(dir)
 	}
 	hasMigration := slices.ContainsFunc(d.migrations, func(file *source) bool { return !file.isUnnumbered() })
 	switch {
@@ -77,16 +78,20 @@ func (d *Directory) readOwn(dir string) error {
 		return err
 	}
 	if !d.foreign {
-		d.folder = filepath.Join(dir, migrationsDir)
-		names, err := listSQL(d.folder)
-		if err != nil {
-			return err
-		}
-		if err := d.readMigrations(names); err != nil {
+		if err := d.readOwnMigrations(dir); err != nil {
 			return err
 		}
 	}
 	return d.readSets(filepath.Join(dir, statementsDir))
+}
+
+func (d *Directory) readOwnMigrations(dir string) error {
+	d.folder = filepath.Join(dir, migrationsDir)
+	names, err := listSQL(d.folder)
+	if err != nil {
+		return err
+	}
+	return d.readMigrations(names)
 }
 
 func (d *Directory) readMigrations(names []string) error {
@@ -141,6 +146,11 @@ func listSQL(dir string) (names []string, err error) {
 // isHidden reports whether an element of a relative path begins with a dot. Editors, archives and the volumes of
 // Kubernetes leave such files beside the real ones.
 func isHidden(path string) bool { return strings.Contains("/"+path, "/.") }
+
+// findMisplaced is findIgnored for the application's own directory.
+func (d *Directory) findMisplaced(dir string) {
+	d.findIgnored(dir, "", "*/", migrationsDir+"/*/", migrationsDir+"/*/*/", statementsDir+"/*/")
+}
 
 // findIgnored notes the files in the given places below dir that a user may expect to be deployed although they are
 // not, such as migration/001.sql or migrations/001.SQL.

@@ -13,6 +13,8 @@ import (
 const createHistory = `CREATE TABLE IF NOT EXISTS kissvdb_migrations(name TEXT NOT NULL PRIMARY KEY, sha256 TEXT NOT NULL,
   applied_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)`
 
+const selectHistory = "SELECT name, sha256 FROM main.kissvdb_migrations ORDER BY rowid"
+
 // A historyRow describes a migration that has run.
 type historyRow struct{ Name, SHA256 string }
 
@@ -27,7 +29,7 @@ func readHistory(ctx context.Context, tx *client.SQLTx) ([]historyRow, error) {
 	if _, err := tx.Exec(ctx, createHistory); err != nil {
 		return nil, err
 	}
-	history, err := query[historyRow](ctx, tx, "SELECT name, sha256 FROM main.kissvdb_migrations ORDER BY rowid")
+	history, err := query[historyRow](ctx, tx, selectHistory)
 	if err != nil {
 		return nil, fmt.Errorf("read kissvdb_migrations: %w", err)
 	}
