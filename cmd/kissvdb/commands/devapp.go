@@ -123,7 +123,7 @@ func (c *Dev) startProvider() (stop func(), err error) {
 		_ = server.Serve(listener) // It ends when the server is closed.
 	}()
 	return func() {
-		server.Close()
+		_ = server.Close() // Only closing the listener can fail.
 		<-done
 	}, nil
 }

@@ -145,7 +145,7 @@ func TestTokens(t *testing.T) {
 			t.Errorf("the claims are %v", claims)
 		}
 	}
-	if s.refresh(first.Refresh).ID == s.refresh(first.Refresh).ID {
+	if one, next := s.refresh(first.Refresh), s.refresh(first.Refresh); one.ID == next.ID {
 		t.Error("two renewals give the same token")
 	}
 	if s.send("/keys", nil).body != restarted.send("/keys", nil).body {
