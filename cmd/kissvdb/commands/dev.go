@@ -35,6 +35,7 @@ const (
 // Dev runs a cluster of separate processes on this machine.
 type Dev struct {
 	App       settings.Path   `placeholder:"DIR" help:"Develop the application whose migrations and statements are in this folder."`
+	Types     settings.Path   `placeholder:"FILE" help:"With --app, write TypeScript declarations for the sets to FILE after each deployment."`
 	Nodes     int64           `default:"3" max:"9" help:"Number of nodes."`
 	DataDir   settings.Path   `default:"./data" help:"Folder for the data, with a folder for each node in it."`
 	Ephemeral bool            `help:"Use a temporary folder for the data, and delete it at the end."`
@@ -57,7 +58,7 @@ func (*Dev) Help() string {
 		"with the data, serves the set public to visitors and the set app to signed-in users, and runs an OpenID provider " +
 		"that needs no passwords, two ports above the first node. Examples:\n\n" +
 		"  kissvdb dev --ephemeral\n" +
-		"  kissvdb dev --app db"
+		"  kissvdb dev --app db --types src/calls.d.ts"
 }
 
 // devNode is a node of the cluster: its settings and, once started, its process.
@@ -209,7 +210,7 @@ func (c *Dev) supervise(
 		if err != nil {
 			return err
 		}
-		deployer := &devDeployer{p: p, cluster: cluster, dir: string(c.App), command: c.deployCommand()}
+		deployer := &devDeployer{p: p, cluster: cluster, dir: string(c.App), options: c.deployOptions(p), command: c.deployCommand()}
 		deployer.start(ctx)
 		deployments.Go(func() {
 			defer cluster.Close()

@@ -37,6 +37,10 @@ const (
 func (c *Dev) AfterApply(ctx *kong.Context) error {
 	isUnset := func(flag, value string) bool { return value == "" && countFlags(ctx, flag) == 0 }
 	switch {
+	case c.Types == "" && !isUnset("types", ""):
+		return usage.Invalid("--types", "must not be empty")
+	case c.Types != "" && c.App == "":
+		return usage.Invalid("--types", "needs --app")
 	case isUnset("app", string(c.App)):
 		return nil
 	case c.App == "":

@@ -186,6 +186,32 @@ func TestDevAppFromNothing(t *testing.T) {
 	}
 }
 
+func TestDevAppWritesTypes(t *testing.T) {
+	t.Parallel()
+	a, file := newDevApp(t), filepath.Join(t.TempDir(), "src", "calls.d.ts")
+	awaitTypes := func(text string) {
+		t.Helper()
+		testenv.Eventually(t, text, func() bool {
+			content, _ := os.ReadFile(file)
+			return strings.Contains(string(content), text)
+		})
+	}
+	a.save("migrations/001.sql", createNotes)
+	a.save("statements/public.sql", countNotes)
+	a.start(nil, "--types", file)
+	awaitTypes("count")
+	a.save("statements/public.sql", "-- name: me\nSELECT :_sub AS subject")
+	awaitTypes("subject")
+	a.await(&a.stderr, "statement me: no visitor can call this")
+	a.save("migrations/002.sql", "DELETE FROM notes")
+	a.await(&a.stdout, "--types "+file+"\n")
+	for want, args := range map[string][]string{"needs --app": {"--types", file}, "must not be empty": {"--app", a.dir, "--types="}} {
+		if got := refusal(t, nil, append([]string{"dev", "--ephemeral"}, args...)...); !strings.Contains(got, "--types: "+want) {
+			t.Errorf("%q: %s", args, got)
+		}
+	}
+}
+
 // TestDevAppRestarts starts with broken files, and checks what a restart runs and keeps.
 func TestDevAppRestarts(t *testing.T) {
 	t.Parallel()

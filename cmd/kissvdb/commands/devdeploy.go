@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/deploy"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/settings"
 	"github.com/kissvdb/kissvdb/internal/task"
 )
 
@@ -27,11 +28,24 @@ const (
 // deployCommand returns the shell command that deploys the application from any folder. It names the port, so that
 // KISSVDB_ENDPOINTS cannot lead it to another cluster.
 func (c *Dev) deployCommand() string {
-	dir, err := filepath.Abs(string(c.App))
-	if err != nil {
-		dir = string(c.App)
+	command := fmt.Sprintf("kissvdb deploy %s --port %d", absoluteWord(c.App), c.Port)
+	if c.Types != "" {
+		command += " --types " + absoluteWord(c.Types)
 	}
-	return fmt.Sprintf("kissvdb deploy %s --port %d", child.ShellWord(dir), c.Port)
+	return command
+}
+
+// absoluteWord returns path as a word of the shell that is valid in any folder.
+func absoluteWord(path settings.Path) string {
+	absolute, err := filepath.Abs(string(path))
+	if err != nil {
+		absolute = string(path)
+	}
+	return child.ShellWord(absolute)
+}
+
+func (c *Dev) deployOptions(p *Program) deploy.Options {
+	return deploy.Options{Timeout: devDeployTimeout, PublicSet: c.PublicSQLSet, Types: string(c.Types), Warn: warnTo(p.Stderr)}
 }
 
 // appFiles is the state of an application's files.
@@ -51,6 +65,7 @@ type devDeployer struct {
 	p       *Program
 	cluster *client.Client
 	dir     string
+	options deploy.Options
 	command string // the result of deployCommand
 
 	handled appFiles // the files to which it has last reacted
@@ -135,7 +150,7 @@ func (d *devDeployer) deployAll(ctx context.Context) bool {
 
 // deploy makes the database match dir, and prints the changes.
 func (d *devDeployer) deploy(ctx context.Context, dir *deploy.Directory) error {
-	report, err := dir.Deploy(ctx, d.cluster, deploy.Options{Timeout: devDeployTimeout, Warn: warnTo(d.p.Stderr)})
+	report, err := dir.Deploy(ctx, d.cluster, d.options)
 	if err != nil {
 		return err
 	}
