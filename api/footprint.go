@@ -6,7 +6,6 @@ import (
 	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // measured is a part of a result that keeps its data in unexported fields.
@@ -89,7 +88,7 @@ func (r *sqlRows) reserve(w *response) error {
 
 // encodedSize estimates the size of the texts and blobs of a row in JSON.
 func encodedSize(row []record.SQLValue) int {
-	n := sqlite.EscapeBytes(row)
+	n := record.EscapeBytes(row)
 	for i := range row {
 		n += base64.StdEncoding.EncodedLen(len(row[i].Bytes))
 	}

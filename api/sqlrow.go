@@ -12,7 +12,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/quickjson"
 )
 
@@ -88,7 +87,7 @@ func (r *sqlRows) MarshalJSONTo(enc *jsontext.Encoder) error {
 // appendRow appends row to dst as JSON. If the row is encoded as an object and several columns have the
 // same name, only the last of them is included.
 func (f rowFormat) appendRow(dst []byte, names [][]byte, row []record.SQLValue) []byte {
-	if sqlite.EscapeBytes(row) > 0 {
+	if record.EscapeBytes(row) > 0 {
 		dst = slices.Grow(dst, encodedSize(row)) // Growing in steps would leave several times as much garbage.
 	}
 	if f.Arrays {

@@ -10,7 +10,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -116,7 +115,7 @@ func (r *result) Row(values []record.SQLValue) (full bool) {
 	if !r.wantRows {
 		return false
 	}
-	size := 40*len(values) + sqlite.EscapeBytes(values)
+	size := 40*len(values) + record.EscapeBytes(values)
 	for i := range values {
 		size += base64.RawStdEncoding.EncodedLen(len(values[i].Bytes))
 	}

@@ -400,7 +400,7 @@ var testImports = map[string][]string{
 	"e2e/thirdparty/recipes":  {"e2e/harness", "e2e/thirdparty", "internal/ports"},
 	"e2e/thirdparty/workerd":  {"api/client/clienttest", "e2e/harness", "e2e/thirdparty", "internal/ports"},
 	"e2e/upgrade": {
-		"api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
+		"api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",
 		"e2e/harness/wan", "fsm/record", "internal/task",
 	},
 	"e2e/web": {

@@ -20,6 +20,7 @@
 //	vectorbatch.go, vectorupdate.go  batches and partial updates of vectors
 //	sql.go, sqlvalue.go              SQL records, and their parameters
 //	sqlresult.go, sqlchanges.go      the results of SQL, and the rows that it has changed
+//	sqlescapes.go                    the size of long texts in JSON
 //	sqllimits.go, schedule.go        limits on the cost of SQL; the leader's decisions about slow SQL
 //	tx.go, sqltx.go                  transactions across data models; SQL transactions
 //	bounds.go, checksum.go           records that set memory limits and request checksums

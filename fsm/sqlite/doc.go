@@ -31,7 +31,7 @@
 //	suspects.go, recheck.go, references.go       checking only the foreign keys that a transaction may have violated
 //	scratch.go                                   temporary files that behave alike on all nodes
 //	limits.go, growth.go                         the limits on a statement's work, and on the growth of the tables
-//	valuelimit.go, resultlimit.go, escapes.go    the limits on values, and on returned rows
+//	valuelimit.go, resultlimit.go                the limits on values, and on returned rows
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go, rowdigest.go                  the keys of changed rows, and the hash of their values
 //	authorize.go, codes.go                       what statements may do; result codes

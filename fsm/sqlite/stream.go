@@ -89,7 +89,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) (err error) {
 		if content, err = c.readRow(s, row, content); err != nil {
 			return err
 		}
-		if grown := EscapeBytes(row) - escapes; grown > 0 && c.mayCollect != nil {
+		if grown := record.EscapeBytes(row) - escapes; grown > 0 && c.mayCollect != nil {
 			if !c.mayCollect(grown) {
 				return sqlite3.INTERRUPT
 			}
