@@ -73,8 +73,18 @@ func TestDeclaredTypesCoverValues(t *testing.T) {
 	}
 }
 
+// startNode returns the URL of a cluster of one node that has SQL and an API key.
+func startNode(t *testing.T) string {
+	cluster := harness.NewProcesses(t, 1, "--sqlite-enabled")
+	node := cluster.Nodes()[0]
+	node.Key = harness.APIKey
+	node.AddEnv("RUSTKISS_API_KEY=" + harness.APIKey)
+	cluster.Start()
+	return node.URL
+}
+
 func generate(t *testing.T, seed uint64) *application {
-	url := harness.StartKeyed(t, harness.APIKey, "--sqlite-enabled").Leader().URL
+	url := startNode(t)
 	c, err := client.Open(client.Config{Endpoints: []string{url}, APIKey: harness.APIKey})
 	must(t, err)
 	t.Cleanup(c.Close)
