@@ -21,8 +21,8 @@ var hiddenBlocks = []struct{ first, last *regexp.Regexp }{
 	{regexp.MustCompile(`^\s*\{\{[<%]\s*highlight\b`), regexp.MustCompile(`\{\{[<%]\s*/\s*highlight\b`)},
 	// Obsidian
 	{regexp.MustCompile(`^\s*%%`), regexp.MustCompile(`%%`)},
-	// TeX
-	{regexp.MustCompile(`^\s*\$\$`), regexp.MustCompile(`\$\$`)},
+	// TeX, whose formulas have no empty line
+	{regexp.MustCompile(`^\s*\$\$\s*`), regexp.MustCompile(`\$\$|^\s*\n`)},
 }
 
 // A hiddenBlock is one of the hiddenBlocks in a parsed text.

@@ -23,7 +23,6 @@ var markdown = goldmark.New(
 		parser.WithBlockParsers(blockParsers()...),
 		parser.WithInlineParsers(parser.DefaultInlineParsers()...),
 		parser.WithParagraphTransformers(parser.DefaultParagraphTransformers()...),
-		parser.WithParagraphTransformers(util.Prioritized(paragraphAbridger{}, 0)),
 	)),
 	goldmark.WithExtensions(extension.Strikethrough),
 	goldmark.WithRendererOptions(goldmarkhtml.WithUnsafe()),
@@ -53,7 +52,7 @@ func blockParsers() []util.PrioritizedValue {
 // markdownTitle returns the text of the first heading of the first level that is not empty, and is outside of lists
 // and quotations. The heading may also be written in HTML.
 func markdownTitle(body string) string {
-	source := abridgeLines(body)
+	source := abridge(body)
 	document := markdown.Parser().Parse(text.NewReader(source))
 	var page bytes.Buffer
 	for block := document.FirstChild(); block != nil; block = block.NextSibling() {

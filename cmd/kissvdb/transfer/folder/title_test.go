@@ -92,6 +92,13 @@ func TestTitleOfLargeMarkdown(t *testing.T) {
 		strings.Repeat("- ", 400_000) + "a\n\n# Pumps":      "Pumps",
 		strings.Repeat("*a_ [b](\n", 100_000) + "\n# Pumps": "Pumps",
 	}, ".md")
+	logo := `<img src="data:image/png;base64,` + strings.Repeat("A", 100_000) + `">`
+	links := strings.Repeat("[issue]: https://example.com/issues/1\n", 1000)
+	expectTitles(t, map[string]string{
+		logo + "<h1>Pumps</h1>" + logo:                            "Pumps",
+		"# Pumps [![build][b]][p]\n\n" + links + "[b]: b\n[p]: p": "Pumps",
+		strings.Repeat("<td>Ann</td>\n", 2000) + "<h1>Pumps</h1>": "Pumps",
+	}, ".md")
 	expectTitles(t, map[string]string{prose + "Pumps\n=====": "Pumps"}, ".rst")
 }
 
@@ -153,6 +160,8 @@ func TestTitleIsNotInCodeOrComments(t *testing.T) {
 		"%%\n# Other\n%%",
 		"$$\na\n=\nb\n$$",
 		"$$a = b$$",
+		"Let $$\na = b\n$$\n",
+		"$$ is a moderate price.\n",
 	} {
 		titles[before+"\n# Pumps"] = "Pumps"
 	}
