@@ -119,6 +119,11 @@ func (d *Directory) Deploy(ctx context.Context, c *client.Client, options Option
 	if err := d.refusePrograms(r); err != nil {
 		return nil, err
 	}
+	if options.Types != "" {
+		if err := reviewTypes(r, options.Types); err != nil {
+			return nil, err
+		}
+	}
 	d.reviewJournal(r)
 	p := &deployment{
 		dir:       d,

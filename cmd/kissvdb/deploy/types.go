@@ -9,21 +9,34 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// WriteTypes replaces the file at path by the TypeScript declarations for the sets of a database to which a directory
-// has been deployed. It leaves a file alone that has these declarations already. [Options.Types] does the same as a
-// part of a deployment.
-func WriteTypes(ctx context.Context, c *client.Client, path string) error {
-	tx, err := c.Linearizable().Begin(ctx, client.SQLTxOptions{Mode: client.ReadOnly})
-	if err != nil {
-		return err
+// reviewTypes returns an error if the declarations would replace a file that somebody else has written. It warns if
+// TypeScript would not read them.
+func reviewTypes(r *review, path string) error {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("--types: %w", err)
+		}
+		// Other tools may put a license above the mark.
+		mark, _, _ := strings.Cut(declarationsFile, "\n")
+		if len(bytes.TrimSpace(content)) > 0 && !bytes.Contains(content, []byte(mark)) {
+			return fmt.Errorf("--types: kissvdb has not generated %s, and does not replace it; name another file, such as %s",
+				path, filepath.Join(filepath.Dir(path), "kissvdb-calls.d.ts"))
+		}
 	}
-	defer func() { _ = tx.Rollback(ctx) }() // The transaction has changed nothing.
-	return writeTypes(ctx, tx, path, func() error { return nil })
+	stem, isDeclaration := strings.CutSuffix(path, ".d.ts")
+	for _, source := range []string{stem + ".ts", stem + ".tsx"} {
+		if _, err := os.Stat(source); isDeclaration && err == nil {
+			r.warn(fmt.Errorf("--types: TypeScript ignores %s, because it takes it for the output of %s; choose another name", path, source))
+		}
+	}
+	return nil
 }
 
 // writeTypes writes the declarations for the sets that tx sees. It calls commit when only the rename of the finished

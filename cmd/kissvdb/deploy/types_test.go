@@ -52,7 +52,6 @@ func TestTypes(t *testing.T) {
 	_, err = db.try(typedFiles, options)
 	must(t, err)
 	db.deployed = append(db.deployed, typedFiles)
-	must(t, WriteTypes(t.Context(), db.c, path))
 	if now, err := os.Stat(path); err != nil || !os.SameFile(written, now) || !now.ModTime().Equal(written.ModTime()) {
 		t.Errorf("the file has been replaced (%v)", err)
 	}
@@ -85,4 +84,42 @@ func TestUnwritableTypesDeployNothing(t *testing.T) {
 		}
 	}
 	db.expectOffset(before)
+}
+
+func TestTypesReplaceOnlyTheirOwnFile(t *testing.T) {
+	db := start(t)
+	const source = "export const db = connect();\n"
+	dir := writeFiles(t, files{"db.ts": source, "env.d.ts": source, "empty.d.ts": "\n"})
+	must(t, os.Symlink("db.ts", filepath.Join(dir, "link.d.ts")))
+	before := db.offset()
+	for _, name := range []string{"db.ts", "env.d.ts", "link.d.ts"} {
+		for _, dryRun := range []bool{false, true} {
+			path := filepath.Join(dir, name)
+			_, err := db.try(typedFiles, Options{Timeout: time.Hour, Types: path, DryRun: dryRun})
+			if err == nil || !strings.Contains(err.Error(), "has not generated "+path) || readTypes(t, path) != source {
+				t.Errorf("%s: got %v, want a refusal that keeps the file", name, err)
+			}
+		}
+	}
+	db.expectOffset(before)
+
+	path := filepath.Join(dir, "empty.d.ts")
+	for range 2 {
+		_, err := db.try(typedFiles, Options{Timeout: time.Hour, Types: path, DryRun: true})
+		must(t, err)
+		licensed := "// Copyright\n" + readTypes(t, path)
+		must(t, os.WriteFile(path, []byte(strings.ReplaceAll(licensed, "\n", "\r\n")), 0o600))
+	}
+}
+
+func TestTypesBesideASourceOfTheSameName(t *testing.T) {
+	db := start(t)
+	dir := writeFiles(t, files{"db.ts": "export {}", "app.tsx": "export {}", "page.js": "export {}"})
+	for name, want := range map[string]bool{"db.d.ts": true, "app.d.ts": true, "page.d.ts": false} {
+		_, err := db.try(typedFiles, Options{Timeout: time.Hour, Types: filepath.Join(dir, name), DryRun: true})
+		warned := strings.Contains(strings.Join(db.warnings, "\n"), "TypeScript ignores")
+		if err != nil || warned != want {
+			t.Errorf("%s: got %v, and warned is %v", name, err, warned)
+		}
+	}
 }
