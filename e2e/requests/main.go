@@ -13,7 +13,7 @@
 //	process.go, watchdog.go         a process for each run, and what counts as a hang
 //	primary.go, twin.go             the node, and the second state machine
 //	order.go, rules.go, plain.go    oracles: a naive sort, the rules of tokens, plain SQLite
-//	calls.go                        an oracle for the calls of a statement set
+//	calls.go, fallback.go           oracles for the calls of a statement set, and for those that fall back to the public set
 //	peak.go                         the memory that a request may take
 //	shrink.go                       the fewest and shortest steps that still fail
 package main

@@ -192,7 +192,7 @@ func (r *runner) consultOracles(req *grammar.Request) (verdicts []verdict, err e
 		// can change the data at any time.
 		return nil, nil
 	}
-	for _, consult := range []oracle{sortOracle, ruleOracle, sqlOracle, callOracle, fileOracle, gateOracle} {
+	for _, consult := range []oracle{sortOracle, ruleOracle, sqlOracle, callOracle, fileOracle, gateOracle, fallbackOracle} {
 		check, err := consult(r, req)
 		if err != nil {
 			return nil, err

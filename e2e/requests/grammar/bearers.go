@@ -26,12 +26,15 @@ const Visitor = "visitor"
 // Guest is the user who has no grant, and reads documents through the gate of the set "app".
 const Guest = "guest"
 
+// Stranger is the user who has no grant, and whose set "own" leaves most names to the public set.
+const Stranger = "stranger"
+
 // Token returns the credential of the user named bearer:
 //
 //   - The user "key" gets APIKey, and Visitor gets "".
 //   - A user in Owners gets a token that may write keys, SQL, the collection Unruled, and the user's own items.
 //     It may also call the statement set "app".
-//   - Guest gets a token that may only call the statement set "app".
+//   - Guest gets a token that may only call the statement set "app", and Stranger one for the set "own".
 //   - A user whose name is a filter in JSON gets a token that may only read the items that match it.
 //   - Any other user gets a token that may only read the items of the user "ann".
 func Token(bearer string, rate access.Rate) (string, error) {
@@ -43,8 +46,8 @@ func Token(bearer string, rate access.Rate) (string, error) {
 	}
 	claims := access.Claims{Rate: rate}
 	claims.Subject, claims.ExpiresAt = bearer, jwt.NewNumericDate(time.Now().AddDate(1, 0, 0))
-	if bearer == Guest {
-		claims.SQL.Set = "app"
+	if set, ok := map[string]string{Guest: "app", Stranger: "own"}[bearer]; ok {
+		claims.SQL.Set = set
 		return access.Sign(APIKey, claims)
 	}
 	allow, where := []string{"read"}, `{"owner":"ann"}`
