@@ -3665,7 +3665,8 @@ function bodyOf(members) {
  * results, as JSON text, and parses them when its loop asks for them.
  */
 class Member {
-  /** Members may share a connection if their kinds are equal. The kind covers the user, the options and the format. */
+  /** Members may share a connection if their kinds are equal. The kind covers the user, the options, the format, and
+   *  whether the member is known to need the leader. */
   kind = '';
   /** The token with which the member has begun, or with which a node has last accepted it. */
   token = '';
@@ -3687,6 +3688,7 @@ class Member {
   /** @type {string[]} */ #results = [];
   /** Whether the loop has not seen the latest results. */
   #unseen = false;
+  #needsLeader = false;
   /** @type {unknown} */ #error;
   #wake = () => {};
 
@@ -3702,6 +3704,7 @@ class Member {
     this.body = new Literal(stringify(body));
     this.format = Object.fromEntries(ROW_FORMAT.map(name => [name, body[name]]));
     this.statements = stringify(statements).slice(1, -1);
+    /** @type {unknown[]} */ this.texts = statements.map((/** @type {any} */ statement) => statement?.sql);
     /** @type {number} */ this.count = statements.length;
     /** The part of the kind that never changes. */
     this.settings = stringify([this.format, [caller.session, caller.user, ...given.flat()].map(identify)]);
@@ -3710,7 +3713,13 @@ class Member {
   /** @param {string} token */
   actAs(token) {
     this.token = token;
-    this.kind = this.settings + grantsOf(token);
+    this.kind = this.settings + grantsOf(token) + this.#needsLeader;
+  }
+
+  /** Records that the member cannot start without a leader, like a bearer's call of a public query. */
+  noteNeedOfLeader() {
+    this.#needsLeader = true;
+    this.actAs(this.token);
   }
 
   /** Takes the results of a run. The loop wakes only if they differ from the previous results.
@@ -3852,7 +3861,8 @@ class Bundle {
 
   /**
    * @param {Member[]} members
-   * @param {() => void} changed is called when the bundle closes itself, is no longer busy, or becomes limited
+   * @param {() => void} changed is called when the bundle closes itself, is no longer busy, becomes limited, or
+   *   changes the kind of a member
    */
   constructor(members, changed) {
     this.#members = members;
@@ -3936,8 +3946,11 @@ class Bundle {
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
         if (wasOpen) members.forEach(member => { member.repeats = true; });
-        this.limited = error instanceof KissVDBError && error.code === 'rate_limited';
-        if (this.limited) this.#changed();
+        const passing = error instanceof KissVDBError ? error : undefined;
+        const waiting = passing?.code === 'no_leader' ? membersWithTextOf(members, passing.operation) : [];
+        waiting.forEach(member => member.noteNeedOfLeader());
+        this.limited = passing?.code === 'rate_limited';
+        if (this.limited || waiting.length) this.#changed();
         this.#endBusy();
       },
     });
@@ -3972,6 +3985,13 @@ class Bundle {
       if (++member.groupFailures > 1) member.maxGroupSize = Math.ceil(this.#members.length / 2);
     }
   }
+}
+
+/** Returns the members that have the text of the statement that an error names, if it names one.
+ *  @type {(members: Member[], operation?: number) => Member[]} */
+function membersWithTextOf(members, operation = -1) {
+  const text = members.flatMap(({ texts }) => texts)[operation];
+  return text === undefined ? [] : members.filter(({ texts }) => texts.includes(text));
 }
 
 // The live queries of a client in a browser. See decision 64.

@@ -405,6 +405,20 @@ const tests = {
     await expectUpdates(db.with({ retry_ms: 60_000 }), cells);
   },
 
+  async 'a call that waits for the leader does not hold up the queries on its connection'() {
+    const PUBLIC = 'SELECT ? public';
+    intercept = ({ statements }) => {
+      const operation = statements.findIndex(({ sql }) => sql === PUBLIC);
+      const body = { error: 'no_leader', message: 'no leader', retryable: true, operation };
+      return operation < 0 ? undefined : Response.json(body, { status: 503, headers: { 'Kiss-Node': 'n1' } });
+    };
+    const db = connect(), pairs = times(20, id => [watch(db.live(CELL, [id])), watch(db.live(PUBLIC, [id]))]);
+    await expectUpdates(db, pairs.map(([own]) => own));
+    intercept = undefined;
+    await started(loops);
+    deepEqual(loops.filter(loop => loop.error), []);
+  },
+
   async 'connections close with the page and with a signal, and a reconnect repeats the results'() {
     const session = new AbortController(), cells = watchCells(connect({ signal: session.signal }), 40);
     await started(cells);

@@ -31,7 +31,8 @@ export class Bundle {
 
   /**
    * @param {Member[]} members
-   * @param {() => void} changed is called when the bundle closes itself, is no longer busy, or becomes limited
+   * @param {() => void} changed is called when the bundle closes itself, is no longer busy, becomes limited, or
+   *   changes the kind of a member
    */
   constructor(members, changed) {
     this.#members = members;
@@ -115,8 +116,11 @@ export class Bundle {
         if (refusal?.status === 403 && members.length > 1) throw refusal;
         if (refusal || this.closed) return;
         if (wasOpen) members.forEach(member => { member.repeats = true; });
-        this.limited = error instanceof KissVDBError && error.code === 'rate_limited';
-        if (this.limited) this.#changed();
+        const passing = error instanceof KissVDBError ? error : undefined;
+        const waiting = passing?.code === 'no_leader' ? membersWithTextOf(members, passing.operation) : [];
+        waiting.forEach(member => member.noteNeedOfLeader());
+        this.limited = passing?.code === 'rate_limited';
+        if (this.limited || waiting.length) this.#changed();
         this.#endBusy();
       },
     });
@@ -151,4 +155,11 @@ export class Bundle {
       if (++member.groupFailures > 1) member.maxGroupSize = Math.ceil(this.#members.length / 2);
     }
   }
+}
+
+/** Returns the members that have the text of the statement that an error names, if it names one.
+ *  @type {(members: Member[], operation?: number) => Member[]} */
+function membersWithTextOf(members, operation = -1) {
+  const text = members.flatMap(({ texts }) => texts)[operation];
+  return text === undefined ? [] : members.filter(({ texts }) => texts.includes(text));
 }

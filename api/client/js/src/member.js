@@ -38,7 +38,8 @@ export function bodyOf(members) {
  * results, as JSON text, and parses them when its loop asks for them.
  */
 export class Member {
-  /** Members may share a connection if their kinds are equal. The kind covers the user, the options and the format. */
+  /** Members may share a connection if their kinds are equal. The kind covers the user, the options, the format, and
+   *  whether the member is known to need the leader. */
   kind = '';
   /** The token with which the member has begun, or with which a node has last accepted it. */
   token = '';
@@ -60,6 +61,7 @@ export class Member {
   /** @type {string[]} */ #results = [];
   /** Whether the loop has not seen the latest results. */
   #unseen = false;
+  #needsLeader = false;
   /** @type {unknown} */ #error;
   #wake = () => {};
 
@@ -75,6 +77,7 @@ export class Member {
     this.body = new Literal(stringify(body));
     this.format = Object.fromEntries(ROW_FORMAT.map(name => [name, body[name]]));
     this.statements = stringify(statements).slice(1, -1);
+    /** @type {unknown[]} */ this.texts = statements.map((/** @type {any} */ statement) => statement?.sql);
     /** @type {number} */ this.count = statements.length;
     /** The part of the kind that never changes. */
     this.settings = stringify([this.format, [caller.session, caller.user, ...given.flat()].map(identify)]);
@@ -83,7 +86,13 @@ export class Member {
   /** @param {string} token */
   actAs(token) {
     this.token = token;
-    this.kind = this.settings + grantsOf(token);
+    this.kind = this.settings + grantsOf(token) + this.#needsLeader;
+  }
+
+  /** Records that the member cannot start without a leader, like a bearer's call of a public query. */
+  noteNeedOfLeader() {
+    this.#needsLeader = true;
+    this.actAs(this.token);
   }
 
   /** Takes the results of a run. The loop wakes only if they differ from the previous results.
