@@ -515,12 +515,12 @@ export class KissVDB {
         max_attempts?: number | undefined;
     } | undefined): Queue<T_4>;
     /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
-     *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
+     *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params)
      *    => Promise<T[]>} */
-    query<T_5 extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params | undefined): Promise<T_5[]>;
+    query<T_5 extends Record<string, any> = Record<string, any>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params | undefined): Promise<T_5[]>;
     /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
-     *  @type {(sql: string & Undeclared<KissVDB>, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
-    rows(sql: string & Undeclared<KissVDB>, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
+     *  @type {(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+    rows(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
     /**
      * Yields the rows of a read-only statement, and yields them again when they have changed, until the loop exits:
      *
@@ -528,10 +528,10 @@ export class KissVDB {
      *
      * The rows equal the result of `query` at `offset`. States may be skipped, but the latest always arrives. A live query
      * fails over and renews its token as a view does, and then yields the current rows, even if they have not changed.
-     * @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
+     * @type {<T extends Record<string, any> = Record<string, any>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params)
      *   => AsyncGenerator<{offset: number, rows: T[]}, void>}
      */
-    live<T_6 extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params | undefined): AsyncGenerator<{
+    live<T_6 extends Record<string, any> = Record<string, any>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params | undefined): AsyncGenerator<{
         offset: number;
         rows: T_6[];
     }, void, any>;
@@ -539,7 +539,7 @@ export class KissVDB {
      *  `T` lists the type of each statement's rows.
      *  @type {<T extends Record<string, any>[] = Record<string, any>[],
      *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-     *    statements: readonly {sql: string & Undeclared<KissVDB>, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+     *    statements: readonly {sql: string & DeclaredNameAndParams<KissVDB>, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
     liveAll<T_7 extends Record<string, any>[] = Record<string, any>[], R extends Typed<LiveResults<{
         rows: Record<string, any>[];
     }>> = Typed<{
@@ -548,17 +548,17 @@ export class KissVDB {
             rows: T_7[I][];
         }; };
     }>>(statements: readonly {
-        sql: string & Undeclared<KissVDB>;
+        sql: string & DeclaredNameAndParams<KissVDB>;
         params?: Params | undefined;
     }[]): AsyncGenerator<R["type"], void, any>;
     /** Runs an SQL statement that writes. `T` is the type of the rows of `RETURNING`.
      *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-     *    sql: string & Undeclared<KissVDB>, params?: Params, options?: Expectation) => Promise<R['type']>} */
-    exec<T_8 extends Record<string, any> = Record<string, any>, R_1 extends Typed<Result<Record<string, any>>> = Typed<Result<T_8>>>(sql: string & Undeclared<KissVDB>, params?: Params | undefined, options?: Expectation | undefined): Promise<R_1["type"]>;
+     *    sql: string & DeclaredNameAndParams<KissVDB>, params?: Params, options?: Expectation) => Promise<R['type']>} */
+    exec<T_8 extends Record<string, any> = Record<string, any>, R_1 extends Typed<Result<Record<string, any>>> = Typed<Result<T_8>>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params | undefined, options?: Expectation | undefined): Promise<R_1["type"]>;
     /** Runs SQL statements in one transaction.
-     *  @type {(statements: readonly (Statement & {sql: Undeclared<KissVDB>})[]) => Promise<Result[]>} */
+     *  @type {(statements: readonly (Statement & {sql: DeclaredNameAndParams<KissVDB>})[]) => Promise<Result[]>} */
     execAll(statements: readonly (Statement & {
-        sql: Undeclared<KissVDB>;
+        sql: DeclaredNameAndParams<KissVDB>;
     })[]): Promise<Result[]>;
     /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
      *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
@@ -568,23 +568,24 @@ export class KissVDB {
     /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
      *  The time in which bytes are being transferred does not count toward `retry_ms`.
      *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-     *    name: string & Undeclared<KissVDB>, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
-    upload<T_9 extends Record<string, any> = Record<string, any>, R_2 extends Typed<Result<Record<string, any>>> = Typed<Result<T_9>>>(name: string & Undeclared<KissVDB>, blob: Blob, params?: FileParams | undefined, options?: {
+     *    name: string & DeclaredNameAndParams<KissVDB>, blob: Blob, params?: FileParams, options?: {type?: string})
+     *    => Promise<R['type']>} */
+    upload<T_9 extends Record<string, any> = Record<string, any>, R_2 extends Typed<Result<Record<string, any>>> = Typed<Result<T_9>>>(name: string & DeclaredNameAndParams<KissVDB>, blob: Blob, params?: FileParams | undefined, options?: {
         type?: string | undefined;
     } | undefined): Promise<R_2["type"]>;
     /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
      *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
      *  page's origin. Set `keep_type` only for files that you trust.
-     *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams, options?: {keep_type?: boolean})
+     *  @type {(name: string & DeclaredNameAndParams<KissVDB>, params?: FileParams, options?: {keep_type?: boolean})
      *    => Promise<(Blob & {name?: string}) | undefined>} */
-    download(name: string & Undeclared<KissVDB>, params?: FileParams | undefined, options?: {
+    download(name: string & DeclaredNameAndParams<KissVDB>, params?: FileParams | undefined, options?: {
         keep_type?: boolean | undefined;
     } | undefined): Promise<(Blob & {
         name?: string | undefined;
     }) | undefined>;
     /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
-     *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams) => string} */
-    fileURL(name: string & Undeclared<KissVDB>, params?: FileParams | undefined): string;
+     *  @type {(name: string & DeclaredNameAndParams<KissVDB>, params?: FileParams) => string} */
+    fileURL(name: string & DeclaredNameAndParams<KissVDB>, params?: FileParams | undefined): string;
     /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It
      *  needs the API key or a token that may write `*`. It is not retried after a lost response, because the retry could
      *  abort the next statement.
@@ -1153,10 +1154,11 @@ export type Call = {
     } | undefined;
 };
 /**
- * is empty in a program without declarations. With them,
- *   it matches no value, so that a mistyped call cannot fall back on a method's unchecked signature.
+ * is empty in a program without declarations. With
+ *   them, it matches no value, so that a mistyped call cannot fall back on a method's unchecked signature. Its name is all
+ *   that TypeScript 7 reports about such a call.
  */
-export type Undeclared<D> = { [Name in keyof D & "~calls"]: never; };
+export type DeclaredNameAndParams<D> = { [Name in keyof D & "~calls"]: never; };
 /**
  * the value of a parameter of a call
  */

@@ -28,7 +28,7 @@ import { shielded, waitOptions } from './wait.js';
 /** @template T @typedef {import('./check.js').Input<T>} Input */
 /** @typedef {import('./call.js').Call} Call */
 /** @typedef {import('./call.js').Options} Options */
-/** @template D @typedef {import('./declared.js').Undeclared<D>} Undeclared */
+/** @template D @typedef {import('./declared.js').DeclaredNameAndParams<D>} DeclaredNameAndParams */
 /** @typedef {import('./error.js').Outcome} Outcome */
 /** @typedef {import('./file.js').FileParams} FileParams */
 /** @typedef {import('./json.js').Integer} Integer */
@@ -216,12 +216,12 @@ export class KissVDB {
   }
 
   /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
-   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
+   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params)
    *    => Promise<T[]>} */
   async query(sql, params = []) { return new SQL(this).query(sql, params); }
 
   /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
-   *  @type {(sql: string & Undeclared<KissVDB>, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+   *  @type {(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params = []) { yield* new SQL(this).rows(sql, params); }
 
   /**
@@ -231,7 +231,7 @@ export class KissVDB {
    *
    * The rows equal the result of `query` at `offset`. States may be skipped, but the latest always arrives. A live query
    * fails over and renews its token as a view does, and then yields the current rows, even if they have not changed.
-   * @type {<T extends Record<string, any> = Record<string, any>>(sql: string & Undeclared<KissVDB>, params?: Params)
+   * @type {<T extends Record<string, any> = Record<string, any>>(sql: string & DeclaredNameAndParams<KissVDB>, params?: Params)
    *   => AsyncGenerator<{offset: number, rows: T[]}, void>}
    */
   live(sql, params = []) { return stoppable(this.#caller, caller => liveQuery(caller, sql, params)); }
@@ -240,16 +240,16 @@ export class KissVDB {
    *  `T` lists the type of each statement's rows.
    *  @type {<T extends Record<string, any>[] = Record<string, any>[],
    *    R extends Typed<LiveResults> = Typed<{offset: number, results: {[I in keyof T]: {rows: T[I][]}}}>>(
-   *    statements: readonly {sql: string & Undeclared<KissVDB>, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
+   *    statements: readonly {sql: string & DeclaredNameAndParams<KissVDB>, params?: Params}[]) => AsyncGenerator<R['type'], void>} */
   liveAll(statements) { return stoppable(this.#caller, caller => liveRows(caller, statements)); }
 
   /** Runs an SQL statement that writes. `T` is the type of the rows of `RETURNING`.
    *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-   *    sql: string & Undeclared<KissVDB>, params?: Params, options?: Expectation) => Promise<R['type']>} */
+   *    sql: string & DeclaredNameAndParams<KissVDB>, params?: Params, options?: Expectation) => Promise<R['type']>} */
   async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
 
   /** Runs SQL statements in one transaction.
-   *  @type {(statements: readonly (Statement & {sql: Undeclared<KissVDB>})[]) => Promise<Result[]>} */
+   *  @type {(statements: readonly (Statement & {sql: DeclaredNameAndParams<KissVDB>})[]) => Promise<Result[]>} */
   async execAll(statements) { return new SQL(this).execAll(statements); }
 
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
@@ -259,18 +259,19 @@ export class KissVDB {
   /** Calls the write `name` of the token's set, with the blob as `:body`, and with its type or `options.type` as `:type`.
    *  The time in which bytes are being transferred does not count toward `retry_ms`.
    *  @type {<T extends Record<string, any> = Record<string, any>, R extends Typed<Result> = Typed<Result<T>>>(
-   *    name: string & Undeclared<KissVDB>, blob: Blob, params?: FileParams, options?: {type?: string}) => Promise<R['type']>} */
+   *    name: string & DeclaredNameAndParams<KissVDB>, blob: Blob, params?: FileParams, options?: {type?: string})
+   *    => Promise<R['type']>} */
   upload(name, blob, params = {}, options = {}) { return uploadFile(this.#caller, name, blob, params, options); }
 
   /** Calls the query `name` of the token's set or of the public set, and returns its file, or undefined if there is none.
    *  HTML, SVG and XML get the type `application/octet-stream`, because an object URL would run their scripts in the
    *  page's origin. Set `keep_type` only for files that you trust.
-   *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams, options?: {keep_type?: boolean})
+   *  @type {(name: string & DeclaredNameAndParams<KissVDB>, params?: FileParams, options?: {keep_type?: boolean})
    *    => Promise<(Blob & {name?: string}) | undefined>} */
   download(name, params = {}, options = {}) { return downloadFile(this.#caller, name, params, options); }
 
   /** Returns the URL of a file of the public set, for example for an `<img>`. It names one node, and has no token.
-   *  @type {(name: string & Undeclared<KissVDB>, params?: FileParams) => string} */
+   *  @type {(name: string & DeclaredNameAndParams<KissVDB>, params?: FileParams) => string} */
   fileURL(name, params = {}) { return urlOfFile(this.#caller, name, params); }
 
   /** Rolls back the statement or transaction that holds the SQL write lock, and returns whether the lock was held. It

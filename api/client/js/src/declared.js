@@ -10,8 +10,9 @@
 
 /**
  * @template D the client
- * @typedef {{[Name in keyof D & '~calls']: never}} Undeclared is empty in a program without declarations. With them,
- *   it matches no value, so that a mistyped call cannot fall back on a method's unchecked signature.
+ * @typedef {{[Name in keyof D & '~calls']: never}} DeclaredNameAndParams is empty in a program without declarations. With
+ *   them, it matches no value, so that a mistyped call cannot fall back on a method's unchecked signature. Its name is all
+ *   that TypeScript 7 reports about such a call.
  */
 
 /**
