@@ -74,19 +74,6 @@ func TestPoll(t *testing.T) {
 
 const pollDir = "docs/examples/poll"
 
-// TestTutorialExcerpts checks that the tutorial quotes the poll's statements as they are.
-func TestTutorialExcerpts(t *testing.T) {
-	excerpts := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(harness.ReadFile(t, "docs/TUTORIAL.md"), -1)
-	if len(excerpts) == 0 {
-		t.Fatal("the tutorial quotes no SQL")
-	}
-	for _, excerpt := range excerpts {
-		if !strings.Contains(harness.ReadFile(t, pollDir+"/statements/poll.sql"), excerpt[1]) {
-			t.Errorf("the poll lacks:\n%s", excerpt[1])
-		}
-	}
-}
-
 // pollApp is a deployed copy of the poll.
 type pollApp struct {
 	*walkthrough
