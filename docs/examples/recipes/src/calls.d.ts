@@ -32,7 +32,7 @@ interface Queries {
     };
   };
   recipes: {
-    params: { limit: k.CallValue };
+    params: { seen: k.CallValue };
     row: {
       id: number | string;
       title: string;

@@ -8,7 +8,8 @@ SELECT id, title, author, draft, owner = :_sub AS mine,
   EXISTS (SELECT 1 FROM likes WHERE recipe = recipes.id AND owner = :_sub) AS liked,
   (SELECT count(*) FROM likes WHERE recipe = recipes.id) AS likes,
   (SELECT id FROM photos WHERE recipe = recipes.id) AS photo
-FROM recipes WHERE NOT draft OR owner = :_sub ORDER BY id DESC LIMIT :limit;
+FROM recipes WHERE NOT draft OR owner = :_sub ORDER BY id DESC
+LIMIT 20 + (SELECT count(*) FROM recipes WHERE (NOT draft OR owner = :_sub) AND id >= :seen);
 
 -- name: steps
 SELECT steps FROM recipes WHERE id = :recipe AND (NOT draft OR owner = :_sub);

@@ -4,7 +4,8 @@
 SELECT id, title, author, draft, FALSE AS mine, FALSE AS liked,
   (SELECT count(*) FROM likes WHERE recipe = recipes.id) AS likes,
   (SELECT id FROM photos WHERE recipe = recipes.id) AS photo
-FROM recipes WHERE NOT draft ORDER BY id DESC LIMIT :limit;
+FROM recipes WHERE NOT draft ORDER BY id DESC
+LIMIT 20 + (SELECT count(*) FROM recipes WHERE NOT draft AND id >= :seen);
 
 -- name: steps
 SELECT steps FROM recipes WHERE id = :recipe AND NOT draft;
