@@ -165,6 +165,7 @@ var floorPlan = map[string][]string{
 	"e2e/thirdparty/packages":   {},
 	"e2e/thirdparty/react":      {},
 	"e2e/thirdparty/recipes":    {},
+	"e2e/thirdparty/tutorial":   {},
 	"e2e/thirdparty/workerd":    {},
 	"e2e/upgrade":               {},
 	"e2e/web":                   {},
@@ -398,6 +399,7 @@ var testImports = map[string][]string{
 	"e2e/thirdparty/packages": {"e2e/harness", "e2e/thirdparty"},
 	"e2e/thirdparty/react":    {"api/access", "e2e/harness", "e2e/harness/browser", "e2e/harness/sets", "e2e/thirdparty"},
 	"e2e/thirdparty/recipes":  {"e2e/harness", "e2e/thirdparty", "internal/ports"},
+	"e2e/thirdparty/tutorial": {"api/client/clienttest", "e2e/harness", "e2e/harness/browser", "e2e/thirdparty", "internal/ports"},
 	"e2e/thirdparty/workerd":  {"api/client/clienttest", "e2e/harness", "e2e/thirdparty", "internal/ports"},
 	"e2e/upgrade": {
 		"api/access", "api/client", "api/client/clienttest", "e2e/harness", "e2e/harness/release", "e2e/harness/sets",

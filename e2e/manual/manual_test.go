@@ -114,9 +114,7 @@ func newWalkthrough(t *testing.T) *walkthrough {
 	w := &walkthrough{t: t, dir: t.TempDir(), nodes: harness.NewProcesses(t, 0), variables: map[string]string{}}
 	w.environ = []string{"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "CURL_HOME=" + w.dir, "PYTHONPATH=" + python}
 	w.save(".curlrc", "silent\nshow-error\n")
-	if err := os.CopyFS(filepath.Join(w.dir, "docs/examples"), os.DirFS(harness.Path("docs/examples"))); err != nil {
-		t.Fatal(err)
-	}
+	harness.CopyExamples(t, filepath.Join(w.dir, "docs/examples"), "docs/examples")
 	t.Cleanup(w.nodes.KillAll)
 	listen := ports.Addresses(t, 8)
 	var pairs []string
