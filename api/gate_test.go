@@ -322,7 +322,8 @@ func TestGatesAreChargedToTheirCallers(t *testing.T) {
 func TestGateOfAVisitorEnds(t *testing.T) {
 	t.Parallel()
 	f := newGateFixture(t, func(c *Config) { c.RequestTimeout = time.Minute })
-	f.setGate("SELECT sum(length(hex(zeroblob(100000 + value % 2)))) AS filter FROM generate_series(1, 1e9)")
+	// Each step is slow, so the time ends long before the limit on steps.
+	f.setGate("SELECT max(strftime('%f %j %J %W', value, 'unixepoch', '+1 month')) AS filter FROM generate_series(1, 1e9)")
 	if a := f.send(gatedReads[0], nil); a.status == 200 || !strings.Contains(a.body, " 1s") {
 		t.Errorf("got %d %s", a.status, a.body)
 	}
