@@ -129,8 +129,8 @@ func (res *fileResponse) explain(size int, requestID string) {
 	delete(res.header, "Content-Disposition")
 }
 
-// send sends res without compression, because the entity tag and the ranges refer to the stored bytes. It limits the time
-// of each write instead of the whole response, and aborts the response if a write fails.
+// send sends res without compression, because the entity tag and the ranges refer to the stored bytes. Each write has
+// its own deadline, and the response as a whole has none. A failed write aborts the response.
 func (res *fileResponse) send(w *response, policy streamPolicy) {
 	header := w.Header()
 	maps.Copy(header, res.header)

@@ -22,8 +22,8 @@ const (
 	noOperation = -1
 )
 
-// gates holds the settings of gated collections. The query may_read of a set decides which of their documents the bearers
-// of that set may read. See docs/decisions/0076-gates.md.
+// gates holds the settings of gated collections. A set's query may_read decides which documents the set's bearers may
+// read in these collections. See docs/decisions/0076-gates.md.
 type gates struct {
 	collections []string
 	questions   float64 // the value of Config.PublicQuestions

@@ -87,8 +87,8 @@ func (c *SQLCall) query(found *record.SQLResult, err error) (record.SQLStatement
 }
 
 // resolve returns the call that applies, which is c or its fallback, and the query that it stands for. isLatest says
-// whether lookUp sees all writes that were confirmed before the request. If the fallback is refused, the error is that
-// of c, so it does not reveal which texts the other set has.
+// whether lookUp sees all writes that were confirmed before the request. If the fallback is refused, resolve returns
+// c's own error, which does not reveal which texts the other set has.
 func (c *SQLCall) resolve(lookUp lookUpFunc, isLatest bool) (*SQLCall, record.SQLStatement, error) {
 	found, err := lookUp(c)
 	if err == nil && len(found.Rows) == 0 && isLatest && c.Fallback != nil {
@@ -170,7 +170,7 @@ func (s *SQL) appliedText(ctx context.Context, c *SQLCall) (text string, err err
 }
 
 // confirmUnknown calls read, which looks up the text of c as r requires. If that text is missing, this node may merely
-// lag behind, so the result is that of a read after the node has caught up with the leader. See resolve for isLatest.
+// lag behind, so confirmUnknown calls read after the node has caught up with the leader. See resolve for isLatest.
 func (s *SQL) confirmUnknown(ctx context.Context, c *SQLCall, r Read, read func(isLatest bool) error) error {
 	if r.Linearizable {
 		// Such a read catches up by itself, but may wait for longer than leaderWait.

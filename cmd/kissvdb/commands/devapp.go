@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// devProviderOffset is the distance from the first node's port to that of the OpenID provider.
+	// devProviderOffset is the distance from the first node's port to the OpenID provider's port.
 	devProviderOffset = 2
 	devClientID       = "kissvdb-dev"
 )
@@ -71,7 +71,7 @@ func (c *Dev) runsProvider() bool {
 	return c.App != "" && c.OIDCSQLSet != "" && slices.Contains(ownNames, c.OIDCIssuer)
 }
 
-// keepAPIKey stores the generated API key, or replaces it by that of an earlier run.
+// keepAPIKey stores the generated API key, unless an earlier run has stored a key, which it then uses.
 func (c *Dev) keepAPIKey() error {
 	if !c.keepsKey {
 		return nil

@@ -174,7 +174,7 @@ func (p *deployment) attempt(ctx context.Context) (*Report, error) {
 	return report, nil
 }
 
-// commit commits tx, unless the report is that of a dry run or has no changes.
+// commit commits tx, unless the deployment is a dry run or has changed nothing.
 func commit(ctx context.Context, tx *client.SQLTx, report *Report) error {
 	if report.DryRun || report.Empty() && len(report.Renamed) == 0 {
 		return nil

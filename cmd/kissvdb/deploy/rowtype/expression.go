@@ -100,7 +100,7 @@ func (s *scope) operation(left Kinds, p *phrase) Kinds {
 	return binary(operator, left|right)
 }
 
-// binary returns the values of an operator, given those of all its operands.
+// binary returns the kinds of values that an operator can yield, given the kinds of all its operands.
 func binary(operator *token, operands Kinds) Kinds {
 	null := operands & nulls
 	switch {

@@ -63,7 +63,7 @@ func (s *Schema) mayAggregate(p phrase, inSubquery bool) bool {
 	return false
 }
 
-// functionKinds returns the values of a function, given those of its arguments.
+// functionKinds returns the kinds of values that a function can yield, given the kinds of its arguments.
 func functionKinds(name string, args []Kinds) Kinds {
 	if kinds := fixedKinds(name); kinds != Any || len(args) == 0 {
 		return kinds

@@ -34,8 +34,8 @@ const (
 // only reports whether all values of k, apart from NULL, are among allowed.
 func (k Kinds) only(allowed Kinds) bool { return k&^(allowed|nulls) == 0 }
 
-// mix returns the values of a column that has two origins. SQLite may convert the values of one origin to the affinity
-// of the other.
+// mix returns the kinds of values in a column that has two origins. SQLite may convert the values of either origin to
+// the other origin's affinity.
 func mix(a, b Kinds) Kinds {
 	switch all := a | b; {
 	case all&Text != 0 && all&number != 0:
