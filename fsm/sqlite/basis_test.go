@@ -51,7 +51,7 @@ func TestBasis(t *testing.T) {
 			for table := range strings.FieldsSeq(all) {
 				basis := w.observe(sql)
 				index++
-				w.entry(index, "INSERT INTO "+table+"(x) VALUES (random())")
+				w.entry(index, fmt.Sprintf("DELETE FROM %s WHERE x = 1; INSERT INTO %[1]s(x) VALUES (1)", table))
 				if want := slices.Contains(strings.Fields(tables), table); basis.Changed() != want {
 					t.Errorf("%s: after a write to %s, Changed is %v", sql, table, !want)
 				}
@@ -60,8 +60,8 @@ func TestBasis(t *testing.T) {
 	})
 }
 
-// TestBasisIgnoresTheRowsOfOtherOwners checks the two layouts that docs/LIVE.md recommends.
-func TestBasisIgnoresTheRowsOfOtherOwners(t *testing.T) {
+// TestBasisIgnoresThePagesOfOtherOwners checks two layouts that keep the rows of an owner on few pages.
+func TestBasisIgnoresThePagesOfOtherOwners(t *testing.T) {
 	t.Parallel()
 	for _, schema := range []string{
 		"CREATE TABLE t(owner, id, title, PRIMARY KEY (owner, id)) WITHOUT ROWID",
@@ -72,7 +72,7 @@ func TestBasisIgnoresTheRowsOfOtherOwners(t *testing.T) {
 			const query = "SELECT id, title FROM t WHERE owner = "
 			mine, theirs := w.observe(query+"10"), w.observe(query+"150")
 			w.entry(2, "UPDATE t SET title = hex(randomblob(20)) WHERE owner = 10")
-			if !mine.Changed() || theirs.Changed() {
+			if !mine.Changed() || theirs.Changed() || theirs.RestsOnKeys() {
 				t.Errorf("%s: Changed is %v for the owner, and %v for another", schema, mine.Changed(), theirs.Changed())
 			}
 		})

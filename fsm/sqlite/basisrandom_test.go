@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-var basisSeeds = flag.Uint64("basis-seeds", 1, "the number of seeds of TestBasisNoticesEveryChange")
+var basisSeeds = flag.Uint64("basis-seeds", 1, "the number of seeds of the random tests of Basis")
 
 // In the following statements, {n} stands for a random number below n. The tables span many pages, so that most writes
 // leave most queries alone.
@@ -122,40 +122,63 @@ func followRandomWrites(t *testing.T, w *twin, seed uint64) {
 	w.entry(1, withNumbers(rng, pagedSchema))
 	var queries []*followedQuery
 	for i := range variants * len(pagedQueries) {
-		q := &followedQuery{sql: withNumbers(rng, pagedQueries[i/variants]), stop: func() {}}
-		q.rows, q.basis = w.rowsAndBasis(q.sql)
-		queries = append(queries, q)
+		queries = append(queries, w.follow(withNumbers(rng, pagedQueries[i/variants])))
 	}
 
-	var skipped, changed, vacuumed int
+	var counts followCounts
+	vacuumed := 0
 	for index := uint64(2); index < entries; index++ {
 		w.answered.Reset()
 		w.applyPagedWrites(rng, index)
 		if rng.IntN(4) == 0 {
 			vacuumed += w.vacuum()
 		}
-		for _, q := range queries {
-			isDue := q.basis.Changed()
-			rows, basis := w.rowsAndBasis(q.sql)
-			switch {
-			case !isDue && rows != q.rows:
-				t.Fatalf("seed %d: %s has missed entry %d:\n%s", seed, q.sql, index, &w.answered)
-			case !isDue:
-				skipped++
-				continue
-			case rows != q.rows:
-				changed++
-			}
-			q.stop()
-			q.rows, q.basis = rows, basis
-			if q.stop = func() {}; index%2 == 0 { // The journal has another method for a basis with waiters.
-				q.stop = basis.Notify(make(chan struct{}, 1))
-			}
+		if missed := w.refresh(queries, index, &counts); missed != nil {
+			t.Fatalf("seed %d: %s has missed entry %d:\n%s", seed, missed.sql, index, &w.answered)
 		}
 	}
-	if skipped < entries*len(queries)/2 || changed < entries || vacuumed == 0 {
-		t.Errorf("seed %d: %d runs were skipped, %d results changed, and %d pages were freed", seed, skipped, changed, vacuumed)
+	if counts.skipped < entries*len(queries)/2 || counts.changed < entries || vacuumed == 0 {
+		t.Errorf("seed %d: the counts are %+v, and %d pages were freed", seed, counts, vacuumed)
 	}
+}
+
+// followCounts counts the runs that were skipped, those of them that only keys have spared, and the runs that have found
+// a change or no change.
+type followCounts struct{ skipped, spared, changed, needless int }
+
+func (w *twin) follow(sql string) *followedQuery {
+	q := &followedQuery{sql: sql, stop: func() {}}
+	q.rows, q.basis = w.rowsAndBasis(sql)
+	return q
+}
+
+// refresh replaces the runs whose basis has changed. It returns a query that has other rows although its basis is
+// unchanged, or nil.
+func (w *twin) refresh(queries []*followedQuery, index uint64, counts *followCounts) (missed *followedQuery) {
+	for _, q := range queries {
+		isDue := q.basis.Changed()
+		rows, basis := w.rowsAndBasis(q.sql)
+		switch {
+		case !isDue && rows != q.rows:
+			return q
+		case !isDue:
+			counts.skipped++
+			if q.basis.RestsOnKeys() {
+				counts.spared++
+			}
+			continue
+		case rows != q.rows:
+			counts.changed++
+		default:
+			counts.needless++
+		}
+		q.stop()
+		q.rows, q.basis = rows, basis
+		if q.stop = func() {}; index%2 == 0 { // The journal has another method for a basis with waiters.
+			q.stop = basis.Notify(make(chan struct{}, 1))
+		}
+	}
+	return nil
 }
 
 // applyPagedWrites applies an entry with one or two random writes.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
 	"github.com/kissvdb/kissvdb/internal/chars"
 )
 
@@ -21,9 +22,10 @@ import (
 // the hook, so that it stays fast on a large table. The first rows of that table are read beforehand, to be
 // listed in the event.
 type changeLog struct {
-	c     *conn
-	all   record.SQLChanges
-	onRow func(sqlite3.PreUpdateData) // sees every changed row of the main database
+	c      *conn
+	all    record.SQLChanges
+	onRow  func(sqlite3.PreUpdateData) // sees every changed row of the main database
+	writes *watch.Writes               // learns of the same rows, and of the truncated tables
 
 	// keyed is true if the primary keys of changed rows are captured, as they are from record.FormatSQLKeys
 	// on.
@@ -105,14 +107,17 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Schema == tempSchema {
 		return
 	}
-	l.onRow(u) // A pointer would move u to the heap.
-	if !slices.Contains(l.mayWrite, u.Table) {
-		return // Events omit shadow tables and SQLite's internal tables.
-	}
+	l.onRow(u)                                     // A pointer would move u to the heap.
+	listed := slices.Contains(l.mayWrite, u.Table) // Events omit shadow tables and SQLite's internal tables.
 	// Skip the hashing if this is a trial run on the leader and its deadline has passed. Many more rows may
 	// arrive before SQLite notices the deadline.
-	if l.digests && !l.c.authorizer.quota.overdue() {
+	hashes := listed && l.digests && !l.c.authorizer.quota.overdue()
+	if hashes {
 		l.digestChange(&u)
+	}
+	l.reportRow(&u, hashes)
+	if !listed {
+		return
 	}
 	l.all.AddTable(u.Table)
 	if l.reported++; l.all.More {
@@ -200,7 +205,13 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 	if err == nil && l.keyed && len(s.writes) > 1 {
 		return nil, s.Close()
 	}
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range s.writes {
+		l.writes.AddUnknownRows(name)
+	}
+	return s, nil
 }
 
 // readFirst reads the first rows of table into l.truncated. The table name may be quoted.

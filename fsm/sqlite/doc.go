@@ -40,7 +40,7 @@
 //	allowance.go                                 the small limits of queries that anybody may send
 //	eviction.go                                  ending queries whose disk space the writes need
 //	readtransaction.go                           fixing the version that a query sees, and loading its schema
-//	basis.go                                     what a live query depends on
+//	basis.go, basiskeys.go                       what a live query depends on
 //	readercache.go, querymemory.go               the memory of read connections, and of running queries
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	dirtypages.go                                what the next snapshot has to copy
@@ -52,7 +52,7 @@
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile measures
 // the database and its disk, copies the file for snapshots, and handles its free list. Package readergap tracks the users
-// of the WAL, and package watch the changed pages. Package watchdog measures processor time. Only package engine reaches
+// of the WAL, and package watch the changed pages and keys. Package watchdog measures processor time. Only package engine reaches
 // into SQLite's private memory.
 //
 // # What the package assumes about SQLite
@@ -128,16 +128,21 @@
 //     TestStepsEqual).
 //  21. The authorizer can stop the compiler (authorize.go; TestRehearsalStopsTheCompiler).
 //
-// Live queries depend on this property:
+// Live queries depend on these properties, and on property 9:
 //
 //  22. Apart from pragmas, a query gets all data from the schema, from the pager's xGet or from the file's xRead, and
 //     the pager calls xGet even for cached pages. Only FTS5 keeps data between statements, and only while the data
 //     version, which is at a fixed offset, stays the same (engine/pagereads.go; TestRecordReads,
 //     TestBasisNoticesEveryChange, TestBasisNoticesAnotherFullTextSegment).
+//  23. A query moves its cursors only with the reviewed opcodes (engine/opcodes.go; TestOpcodes). It keeps both ends of a
+//     range in the same registers, and checks the end before it reads an entry (engine/seekplan.go;
+//     TestKeysNoticeEveryChange). A seek runs alike at any address, and OP_Trace calls the trace callback and jumps
+//     (engine/seeks.go; TestBasisIgnoresTheKeysOfOthers). The values that the preupdate hook reports equal those in
+//     the indexes, except for defaults (watch/writes.go; TestBasisAvoidsTheTrapsOfKeys).
 //
 // The limits on time and memory depend on this property:
 //
-//  23. The engine keeps all of its state in one mapping that never moves, and enlarges that mapping through one
+//  24. The engine keeps all of its state in one mapping that never moves, and enlarges that mapping through one
 //     interface. The driver holds no lock without defer, and calls no vDSO, while it accesses the mapping (engine/halt.go,
 //     engine/connection.go; TestHaltAtAnyMoment, TestQueriesWaitForMemory).
 //
@@ -154,7 +159,7 @@
 //     the VFS.
 //  2. TestEngineNames lists added, removed and renamed functions. Add those that are not SQL functions to
 //     isFunction, and the others to engine/testdata/functions.txt. If the work of a function exceeds its bytes, add
-//     it to pairsPerStep and to TestSlowCalls as well.
+//     it to pairsPerStep and to TestSlowCalls as well. TestOpcodes likewise lists added and renumbered opcodes.
 //  3. Run go test ./fsm/... . TestReviewed lists functions that nobody has reviewed. Check what each
 //     reads from the machine. Then add it to testdata/reviewed.txt, or remove it in Host.ReplaceFunctions. Repeat this
 //     with the next version of Go.

@@ -277,6 +277,8 @@ func (w *writer) setRules(op operation) error {
 	w.c.host.KeepsHistory = !op.rules.freshStatements
 	if w.rules.capturesRows {
 		w.log.begin(op)
+	} else {
+		w.written.AddUnknownTables()
 	}
 	return nil
 }

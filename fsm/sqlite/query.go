@@ -34,6 +34,13 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 		res.Columns, res.Types, err = r.Columns(ctx, string(q.SQL))
 		return res, err
 	}
+	return r.query(ctx, q, (*conn).results)
+}
+
+// query implements Query. The function results runs the compiled statement.
+func (r *Reader) query(
+	ctx context.Context, q *Query, results func(*conn, *statement, *budget) (record.SQLResult, error),
+) (res record.SQLResult, err error) {
 	if err := r.loadSchema(); err != nil {
 		return res, err
 	}
@@ -46,7 +53,7 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 		tooLarge = errTooLargeForAllowance
 	}
 	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
-		res, err = r.c.results(s, left)
+		res, err = results(r.c, s, left)
 		if err == nil && r.c.host.Meter.Steps > left.steps {
 			err = errSteps // A function call was skipped at the step limit, so the rows may be wrong.
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/dbfile"
@@ -33,10 +32,7 @@ type writer struct {
 	dirty     dirtyPages
 	trimmer   trimmer
 
-	// written has the pages that the next commit reports to the journal. It may include pages of transactions that were
-	// rolled back.
-	written roaring.Bitmap
-	journal *watch.Journal
+	written *watch.Writes // what the next commit reports to the live queries
 
 	done      []operation // the successful operations of the current entry so far
 	repeated  int         // the VM steps that this entry has spent on rerunning records after rollbacks
@@ -98,7 +94,7 @@ func openWriter(
 		return nil, err
 	}
 	w := &writer{
-		location: loc, usage: usage, journal: journal, shrinking: shrinking, space: space, committed: committed,
+		location: loc, usage: usage, written: watch.NewWrites(journal), shrinking: shrinking, space: space, committed: committed,
 		freeMemory: measuredMemory(), ctx: context.Background(), dirty: dirtyPages{chunks: map[uint32]bool{}},
 		callLimits: callLimits{each: maxCallTime, total: maxTotalCallTime},
 	}
@@ -124,7 +120,7 @@ func (w *writer) tryConnect() error {
 		return nil
 	})
 	c.host.Written, c.host.WithoutWAL = w.noteWritten, w.location.Path == ""
-	w.c, w.log = c, &changeLog{c: c}
+	w.c, w.log = c, &changeLog{c: c, writes: w.written}
 	w.schemaMemory = c.host.Memory()
 	w.growth.connect(c)
 	w.replayLog = replayLog{c}
@@ -140,7 +136,7 @@ func (w *writer) noteWritten(page uint32) {
 	// A query reads a pointer map only to skip a part of a long value. The pages at which it arrives stay in their place
 	// until the row is written or noteRemoved is called. All tables share the maps, so they would cause needless runs.
 	if !w.c.host.IsPointerMap(page) {
-		w.written.Add(page)
+		w.written.Pages.Add(page)
 	}
 	if w.location.Path != "" { // The snapshots of an in-memory database copy all of its pages.
 		w.dirty.add(page)
@@ -148,7 +144,7 @@ func (w *writer) noteWritten(page uint32) {
 }
 
 // noteRemoved is called when the file shrinks from the given number of pages to the given smaller number.
-func (w *writer) noteRemoved(from, to int64) { w.written.AddRange(uint64(to+1), uint64(from+1)) }
+func (w *writer) noteRemoved(from, to int64) { w.written.Pages.AddRange(uint64(to+1), uint64(from+1)) }
 
 // begin begins the transaction of an entry, a rehearsal or a Lane.
 func (w *writer) begin() error {
@@ -170,20 +166,10 @@ func (w *writer) commit() error {
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err
 	}
-	w.publish()
+	w.written.Commit(w.schema)
 	written := w.dirty.commit()
 	w.large = w.large && written >= largePages
 	return nil
-}
-
-// publish tells the live queries about a commit.
-func (w *writer) publish() {
-	if w.schema {
-		w.journal.Reset()
-	} else {
-		w.journal.Commit(&w.written)
-	}
-	w.written.Clear()
 }
 
 // next begins the transaction of the next entry.

@@ -11,6 +11,8 @@
 //	leftovers.go                        removing what the compiler leaves in the schema
 //	pager.go, filehooks.go              access to pages; observing reads, writes and their errors
 //	pagereads.go                        which pages a live query has read
+//	seeks.go, seekplan.go, opcodes.go   which keys a live query has looked for
+//	preupdate.go                        the row that a statement is about to change
 //	work.go, meter.go, hiddenwork.go    counting the work that SQLite's steps omit
 //	halt.go                             stopping a statement that does not notice an interrupt
 //	modules.go, recursion.go            virtual tables that behave alike on old and new connections

@@ -63,6 +63,7 @@ type Host struct {
 	db            int32  // address of the connection in the engine's memory
 	mainFile      uint32 // address of the sqlite3_file of the main database
 	reads         readRecorder
+	seeks         seekRecorder
 	otherStack    int32        // the stack pointer of the inactive stack; see SwapStacks
 	zoneCalls     int          // number of local time conversions
 	phraseCounts  phraseCounts // see portableScores

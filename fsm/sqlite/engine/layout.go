@@ -25,6 +25,7 @@ const (
 	dbFlags       = 32  // sqlite3.flags
 	lastChanges   = 104 // sqlite3.nChange
 	dbExecuting   = 208 // sqlite3.nVdbeExec
+	dbPreupdate   = 280 // sqlite3.pPreUpdate
 	dbInterrupted = 312 // sqlite3.u1.isInterrupted
 	dbDeferred    = 536 // sqlite3.nDeferredCons
 	dbPostponed   = 544 // sqlite3.nDeferredImmCons
@@ -86,10 +87,24 @@ const (
 	programNext      = 8   // Vdbe.pVNext
 	registerCount    = 20  // Vdbe.nMem
 	programRegisters = 88  // Vdbe.aMem; points to a trigger's registers while the trigger runs
+	programCode      = 104 // Vdbe.aOp
+	programLength    = 108 // Vdbe.nOp
 	programResult    = 120 // Vdbe.pResultRow
 	programExpired   = 152 // Vdbe.expired, in the lowest two bits
 	programSteps     = 180 // Vdbe.aCounter[SQLITE_STMTSTATUS_VM_STEP]
 	programMasks     = 220 // Vdbe.expmask and the mask that follows it
+)
+
+// These numbers belong to struct VdbeOp, which represents an instruction and begins with its opcode.
+const (
+	instructionOperands = 4  // VdbeOp.p1, which is followed by p2, p3 and p4
+	instructionSize     = 20 // the size of a VdbeOp
+)
+
+// These offsets lead from the arguments of the preupdate hook to the row that is about to change.
+const (
+	preupdateCursor = 4  // PreUpdate.pCsr
+	cursorTree      = 36 // VdbeCursor.uc.pCursor
 )
 
 // These offsets and flags belong to values, and to the context that SQLite passes to each call of an SQL function.

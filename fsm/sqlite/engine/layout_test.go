@@ -38,7 +38,7 @@ func bit(value uint64, steps int) uint64    { return bits.RotateLeft64(value, st
 
 func allProbes() []probe {
 	return slices.Concat(globalProbes(), connectionProbes(), pageProbes(), schemaProbes(), valueProbes(),
-		programProbes(), fullTextProbes(), rtreeProbes(), viewProbes())
+		programProbes(), seekProbes(), fullTextProbes(), rtreeProbes(), viewProbes())
 }
 
 // TestLayout probes each constant of layout.go in a subtest of the same name. If a constant is wrong, the subtest

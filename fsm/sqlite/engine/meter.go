@@ -5,7 +5,7 @@ package engine
 func (h *Host) WrapFunctions() {
 	wrappers := []func(name string, entry any) any{
 		h.metered, h.countingHiddenWork, h.reportingUpdates, h.hidingCounters, h.hidingStatistics, h.checkingRecursion,
-		h.portableScores, h.portablePolygons, h.recordingReads, h.trackingSearches, h.yielding,
+		h.portableScores, h.portablePolygons, h.recordingReads, h.recordingSeeks, h.trackingSearches, h.yielding,
 	}
 	h.StopMeter()
 	table := *h.env.X__indirect_function_table()

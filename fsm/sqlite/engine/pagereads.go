@@ -68,6 +68,7 @@ func (h *Host) recordingReads(name string, entry any) any {
 			return func(pager, number, out, flags int32) int32 {
 				if uint32(pager) == h.reads.pager {
 					h.reads.add(uint32(number))
+					h.notePageOfSeeks()
 				}
 				return call(pager, number, out, flags)
 			}

@@ -26,17 +26,32 @@ func (a Arguments) At(i int) record.SQLValue {
 
 // valueAt returns the value at the given address, in the form that Arguments.At describes.
 func (h *Host) valueAt(value uint32) record.SQLValue {
+	v := h.typedValueAt(value)
+	if v.Type == record.SQLText {
+		v.Type = record.SQLBlob
+	}
+	return v
+}
+
+// typedValueAt is like valueAt, but tells a text from a blob.
+func (h *Host) typedValueAt(value uint32) record.SQLValue {
 	switch sqlite3.Datatype(h.env.Xsqlite3_value_type(int32(value))) {
 	case sqlite3.INTEGER:
 		return record.SQLValue{Type: record.SQLInteger, Int: h.env.Xsqlite3_value_int64(int32(value))}
 	case sqlite3.FLOAT:
 		return record.SQLValue{Type: record.SQLReal, Real: h.env.Xsqlite3_value_double(int32(value))}
-	case sqlite3.TEXT, sqlite3.BLOB:
-		start, length := h.get32(value+valueBytes), h.get32(value+valueLength)
-		return record.SQLValue{Type: record.SQLBlob, Bytes: h.env.Buf[start : start+length]}
+	case sqlite3.TEXT:
+		return record.SQLValue{Type: record.SQLText, Bytes: h.bytesOf(value)}
+	case sqlite3.BLOB:
+		return record.SQLValue{Type: record.SQLBlob, Bytes: h.bytesOf(value)}
 	default:
 		return record.SQLValue{}
 	}
+}
+
+func (h *Host) bytesOf(value uint32) []byte {
+	start, length := h.get32(value+valueBytes), h.get32(value+valueLength)
+	return h.env.Buf[start : start+length]
 }
 
 // ReadColumn sets v to column i of the row that a statement has just returned. A text refers to the memory of the

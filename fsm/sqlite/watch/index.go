@@ -2,20 +2,19 @@ package watch
 
 import (
 	"math/bits"
-
-	"github.com/RoaringBitmap/roaring/v2"
+	"slices"
 )
 
 const (
-	// buckets is the number of classes into which an index divides the pages.
+	// buckets is the number of classes into which an index divides the pages and keys.
 	buckets = 4096
 	// blockSlots is the number of watches in a block, which is the number of bits in a word.
 	blockSlots = 64
 )
 
-// An index finds the watches that contain any of the pages of a commit. It has one bit for each watch and bucket of pages,
-// so a watch takes 512 bytes however many pages it has, and one word rules out 64 watches. Only the watches that share
-// a bucket with the commit are compared page by page.
+// An index finds the watches that a commit may affect. It has one bit for each watch and bucket, so a watch takes
+// 512 bytes however many pages or keys it has, and one word rules out 64 watches. Only the watches that share a bucket with
+// the commit are compared in detail.
 type index struct {
 	blocks []*block
 	free   []int // the unused slots
@@ -24,7 +23,7 @@ type index struct {
 // A block has the watches of blockSlots consecutive slots.
 type block struct {
 	watches [blockSlots]*Watch
-	// Bit i of readers[b] is set if watches[i] has a page in bucket b.
+	// Bit i of readers[b] is set if watches[i] waits for a page or a key in bucket b.
 	readers [buckets]uint64
 }
 
@@ -39,7 +38,7 @@ func (x *index) add(w *Watch) {
 	w.slot, x.free = x.free[last], x.free[:last]
 	b, i := x.blocks[w.slot/blockSlots], w.slot%blockSlots
 	b.watches[i] = w
-	for _, bucket := range bucketsOf(w.pages) {
+	for _, bucket := range w.buckets() {
 		b.readers[bucket] |= 1 << i
 	}
 }
@@ -47,7 +46,7 @@ func (x *index) add(w *Watch) {
 func (x *index) remove(w *Watch) {
 	b, i := x.blocks[w.slot/blockSlots], w.slot%blockSlots
 	b.watches[i] = nil
-	for _, bucket := range bucketsOf(w.pages) {
+	for _, bucket := range w.buckets() {
 		b.readers[bucket] &^= 1 << i
 	}
 	x.free = append(x.free, w.slot)
@@ -56,23 +55,22 @@ func (x *index) remove(w *Watch) {
 	}
 }
 
-// affectedBy returns the watches that have a page which c may have written.
+// affectedBy returns the watches that wait for a page or a key of c, which must be indexed.
 func (x *index) affectedBy(c changes) (affected []*Watch) {
 	if c.unknown {
 		return x.all()
 	}
-	if len(c.pages) == 0 || len(x.free) == len(x.blocks)*blockSlots {
+	if len(c.written) == 0 || len(x.free) == len(x.blocks)*blockSlots {
 		return nil
 	}
-	written := roaring.BitmapOf(c.pages...)
-	writtenBuckets := bucketsOf(written)
+	writtenBuckets := bucketsOf(c.set.Iterate)
 	for _, b := range x.blocks {
 		var candidates uint64
 		for _, bucket := range writtenBuckets {
 			candidates |= b.readers[bucket]
 		}
 		for ; candidates != 0; candidates &= candidates - 1 {
-			if w := b.watches[bits.TrailingZeros64(candidates)]; w.pages.Intersects(written) {
+			if w := b.watches[bits.TrailingZeros64(candidates)]; w.awaits(c) {
 				affected = append(affected, w)
 			}
 		}
@@ -91,16 +89,35 @@ func (x *index) all() (watches []*Watch) {
 	return watches
 }
 
-// bucketsOf returns the distinct buckets of the given pages.
-func bucketsOf(pages *roaring.Bitmap) []uint16 {
-	var seen [buckets]bool
-	distinct := make([]uint16, 0, min(pages.GetCardinality(), buckets))
-	pages.Iterate(func(page uint32) bool {
-		if bucket := page % buckets; !seen[bucket] {
-			seen[bucket] = true
-			distinct = append(distinct, uint16(bucket))
+// awaits reports whether c has a page or a key that w waits for. A watch waits for its pages first, and then for its keys.
+func (w *Watch) awaits(c changes) bool {
+	if w.pages != nil {
+		return c.hasPage(w.pages)
+	}
+	return c.hasKey(w.keys)
+}
+
+// buckets returns the distinct buckets of the pages or the keys that w waits for.
+func (w *Watch) buckets() []uint16 {
+	if w.pages != nil {
+		return bucketsOf(w.pages.Iterate)
+	}
+	return bucketsOf(slices.Values(w.keys))
+}
+
+// bucketsOf returns the distinct buckets of the given pages or keys.
+func bucketsOf[T ~uint32](all func(yield func(T) bool)) []uint16 {
+	var seen [buckets / 64]uint64
+	distinct := make([]uint16, 0, 16)
+	for number := range all {
+		bucket := uint16(number % buckets)
+		if word, bit := &seen[bucket/64], uint64(1)<<(bucket%64); *word&bit == 0 {
+			*word |= bit
+			distinct = append(distinct, bucket)
 		}
-		return len(distinct) < buckets
-	})
+		if len(distinct) == buckets {
+			break
+		}
+	}
 	return distinct
 }

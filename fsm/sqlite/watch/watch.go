@@ -1,12 +1,21 @@
-// Package watch tells live queries when a commit has written a page of the SQL database that they have read. Its state
-// is local to a node, and has no effect on writes. When it is in doubt, it reports a change.
+// Package watch tells live queries when a commit may have changed their results. Its state is local to a node, and has no
+// effect on writes. When it is in doubt, it reports a change.
 //
-//	watch.go     Journal, which matches commits against queries; Watch, the pages of one run of a query
-//	history.go   the pages of the latest commits
-//	index.go     finds the watches that contain a page
+// A result holds as long as no commit writes a page that its query has read. If the keys of the query are known, it holds
+// even after that, until a commit also has one of these keys. The pages say nothing from then on, because the rows may have
+// moved to other pages.
+//
+//	watch.go     Journal, which matches commits against queries; Watch, the pages and keys of one run of a query
+//	history.go   the pages and keys of the latest commits
+//	index.go     finds the watches that have a page or a key
+//	key.go       hashes that stand for rows
+//	catalog.go   which keys the rows of a table have
+//	reads.go     collects the keys of a query
+//	writes.go    collects the pages and keys of a commit
 package watch
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,9 +51,13 @@ type Journal struct {
 // Version returns the version of the latest change.
 func (j *Journal) Version() Version { return j.history.version() }
 
-// Commit records a commit that has written the given pages, and has not changed the schema.
-func (j *Journal) Commit(pages *roaring.Bitmap) {
-	j.history.add(pages)
+// Catalog returns the catalog for the schema of the given version, or nil if Reset has been called since then.
+func (j *Journal) Catalog(at Version) *Catalog { return j.history.catalogAt(at) }
+
+// commit records a commit that has the given pages and keys, and has not changed the schema. It reorders keys.
+func (j *Journal) commit(pages *roaring.Bitmap, keys []Key) {
+	slices.Sort(keys)
+	j.history.add(pages, slices.Compact(keys))
 	j.schedule()
 }
 
@@ -76,39 +89,43 @@ func (j *Journal) dispatch() (searched time.Duration) {
 	defer j.mu.Unlock()
 	began := time.Now()
 	c := j.history.since(j.dispatched)
-	affected := j.index.affectedBy(c)
+	written := c.indexed()
+	affected := j.index.affectedBy(written)
 	searched = time.Since(began)
 	for _, w := range affected {
-		if w.checked > j.dispatched { // The query may have seen the commits that have written its pages.
+		if w.checked > j.dispatched { // The query may have seen some of the commits.
 			w.check()
 		} else {
-			w.markChanged()
+			w.compare(written)
 		}
 	}
 	j.dispatched = c.until
 	return searched
 }
 
-// A Watch stands for the pages that one run of a query has read. It can be shared by any number of waiters, and needs
+// A Watch stands for what one run of a query has read. It can be shared by any number of waiters, and needs
 // no cleanup while it has none. Its methods are safe for concurrent use.
 type Watch struct {
 	journal *Journal
-	pages   *roaring.Bitmap
+	keys    []Key // in ascending order; nil if they are unknown
 	changed atomic.Bool
 
-	// checked is a version up to which the pages are unchanged. For a Watch in the index, Journal.dispatched is too.
+	// pages is nil once a commit has written one of them without changing the watch.
+	pages *roaring.Bitmap
+	// checked is a version up to which the watch is unchanged. For a Watch in the index, Journal.dispatched is too.
 	checked Version
 	waiters map[chan<- struct{}]struct{} // not empty if and only if the Watch is in the index
 	slot    int                          // the position in the index
 }
 
-// Watch returns a Watch for pages that were read at the given version. It takes ownership of pages.
-func (j *Journal) Watch(pages *roaring.Bitmap, at Version) *Watch {
+// Watch returns a Watch for pages that were read at the given version, and for the result of Seeks.Keys. It takes
+// ownership of pages and keys.
+func (j *Journal) Watch(pages *roaring.Bitmap, keys []Key, at Version) *Watch {
 	pages.RunOptimize()
-	return &Watch{journal: j, pages: pages, checked: at}
+	return &Watch{journal: j, pages: pages, keys: keys, checked: at}
 }
 
-// Changed reports whether any of the pages may have been written, or Reset was called, since they were read.
+// Changed reports whether a commit may have changed the result, or Reset was called, since the query has run.
 func (w *Watch) Changed() bool {
 	if w.changed.Load() {
 		return true
@@ -116,6 +133,13 @@ func (w *Watch) Changed() bool {
 	w.journal.mu.Lock()
 	defer w.journal.mu.Unlock()
 	return w.check()
+}
+
+// RestsOnKeys reports whether the watch is unchanged although one of its pages has been written.
+func (w *Watch) RestsOnKeys() bool {
+	w.journal.mu.Lock()
+	defer w.journal.mu.Unlock()
+	return !w.check() && w.pages == nil
 }
 
 // check implements Changed. The caller holds the journal's lock.
@@ -127,12 +151,29 @@ func (w *Watch) check() (changed bool) {
 		w.checked = max(w.checked, w.journal.dispatched)
 	}
 	c := w.journal.history.since(w.checked)
-	if c.affects(w.pages) {
-		w.markChanged()
-		return true
-	}
+	w.compare(c)
 	w.checked = c.until
-	return false
+	return w.changed.Load()
+}
+
+// compare updates the watch for the commits that follow the version up to which it is unchanged.
+func (w *Watch) compare(c changes) {
+	switch {
+	case w.pages != nil && !c.hasPage(w.pages):
+	case w.keys == nil || c.hasKey(w.keys):
+		w.markChanged()
+	case w.pages != nil:
+		w.forgetPages()
+	}
+}
+
+// forgetPages makes the watch depend on its keys alone.
+func (w *Watch) forgetPages() {
+	if len(w.waiters) > 0 {
+		w.journal.index.remove(w)
+		defer w.journal.index.add(w)
+	}
+	w.pages = nil
 }
 
 // Notify sends to c, which must have a buffer, as soon as Changed is true. The caller must call stop. If c is passed

@@ -3,6 +3,7 @@ package watch
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -10,7 +11,7 @@ import (
 )
 
 func commit(pages ...uint32) func(*Journal) {
-	return func(j *Journal) { j.Commit(roaring.BitmapOf(pages...)) }
+	return func(j *Journal) { j.commit(roaring.BitmapOf(pages...), nil) }
 }
 
 func pageRange(first, count uint64) *roaring.Bitmap {
@@ -25,19 +26,19 @@ func TestNotify(t *testing.T) {
 		change func(*Journal)
 		want   bool
 	}{
-		"its page":              {5, commit(4, 5), true},
-		"another page":          {5, commit(4), false},
-		"a page in its bucket":  {5, commit(5 + buckets), false},
-		"the schema":            {5, (*Journal).Reset, true},
-		"any commit":            {EveryCommit, commit(), true},
-		"more than the history": {5, func(j *Journal) { j.Commit(pageRange(10, historyPages)) }, true},
+		"its page":             {5, commit(4, 5), true},
+		"another page":         {5, commit(4), false},
+		"a page in its bucket": {5, commit(5 + buckets), false},
+		"the schema":           {5, (*Journal).Reset, true},
+		"any commit":           {EveryCommit, commit(), true},
+		"a very large commit":  {5, func(j *Journal) { j.commit(pageRange(10, maxCommitPages), nil) }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var j Journal
 			test.change(&j)
 			seen := j.Version()
 			early, late := make(chan struct{}, 1), make(chan struct{}, 1)
-			stopEarly := j.Watch(roaring.BitmapOf(test.page), seen).Notify(early)
+			stopEarly := j.Watch(roaring.BitmapOf(test.page), nil, seen).Notify(early)
 			if len(early) > 0 {
 				t.Errorf("%s: a change that the waiter had seen was reported", name)
 			}
@@ -46,7 +47,7 @@ func TestNotify(t *testing.T) {
 			if got := len(early) > 0; got != test.want {
 				t.Errorf("%s: the early waiter was notified: %v", name, got)
 			}
-			stopLate := j.Watch(roaring.BitmapOf(test.page), seen).Notify(late)
+			stopLate := j.Watch(roaring.BitmapOf(test.page), nil, seen).Notify(late)
 			if got := len(late) > 0; got != test.want {
 				t.Errorf("%s: the late waiter was notified: %v", name, got)
 			}
@@ -63,15 +64,15 @@ func TestNotify(t *testing.T) {
 func TestOnlyAWatchWithWaitersOutlivesTheHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var j Journal
-		watched, forgotten := j.Watch(roaring.BitmapOf(1), 0), j.Watch(roaring.BitmapOf(1), 0)
+		watched, forgotten := j.Watch(roaring.BitmapOf(1), nil, 0), j.Watch(roaring.BitmapOf(1), nil, 0)
 		stop := watched.Notify(make(chan struct{}, 1))
 		for range 5 {
-			j.Commit(pageRange(2, historyPages/4))
+			j.commit(pageRange(2, historyLength/4), nil)
 			synctest.Wait()
 		}
 		stop()
-		if watched.Changed() || !forgotten.Changed() || len(j.history.pages) > historyPages {
-			t.Errorf("Changed is %v and %v, with %d pages", watched.Changed(), forgotten.Changed(), len(j.history.pages))
+		if watched.Changed() || !forgotten.Changed() || len(j.history.written) > historyLength {
+			t.Errorf("Changed is %v and %v, with %d pages", watched.Changed(), forgotten.Changed(), len(j.history.written))
 		}
 	})
 }
@@ -81,7 +82,7 @@ func TestLateDispatchSparesNewerRuns(t *testing.T) {
 	for name, change := range map[string]func(*Journal){"commit": commit(5), "reset": (*Journal).Reset} {
 		var j Journal
 		change(&j) // Without a waiter, nothing is dispatched.
-		w := j.Watch(roaring.BitmapOf(5), j.Version())
+		w := j.Watch(roaring.BitmapOf(5), nil, j.Version())
 		defer w.Notify(make(chan struct{}, 1))()
 		if j.dispatch(); w.Changed() {
 			t.Errorf("a %s has changed a later run", name)
@@ -97,6 +98,8 @@ func TestJournalMatchesItsTwin(t *testing.T) {
 	}
 	type twin struct {
 		*Watch
+		read    *roaring.Bitmap
+		written bool // one of the pages has been written
 		changed bool
 		waiters []waiter
 	}
@@ -109,19 +112,36 @@ func TestJournalMatchesItsTwin(t *testing.T) {
 			}
 			return pages
 		}
+		randomKeys := func(count int) (keys []Key) {
+			for range count {
+				keys = append(keys, Key(1<<31+rng.IntN(4*buckets)))
+			}
+			slices.Sort(keys)
+			return keys
+		}
 		var j Journal
 		twins := make([]twin, 5*blockSlots)
 		for step := range 20_000 {
 			w := &twins[rng.IntN(len(twins))]
 			switch action := rng.IntN(10); {
 			case w.Watch == nil || w.changed && len(w.waiters) == 0:
-				*w = twin{Watch: j.Watch(randomPages(1<<rng.IntN(12)), j.Version())}
+				read := randomPages(1 << rng.IntN(12))
+				*w = twin{Watch: j.Watch(read.Clone(), randomKeys(rng.IntN(4)*30), j.Version()), read: read}
 			case action == 0:
-				written := randomPages(5)
-				j.Commit(written)
+				pages, keys := randomPages(5), randomKeys(3)
+				j.commit(pages, slices.Clone(keys))
 				for i := range twins {
 					other := &twins[i]
-					other.changed = other.changed || other.Watch != nil && other.pages.Intersects(written)
+					if other.Watch == nil {
+						continue
+					}
+					hasKey := slices.ContainsFunc(keys, func(key Key) bool { return slices.Contains(other.keys, key) })
+					other.written = other.written || other.read.Intersects(pages)
+					other.changed = other.changed || other.written && (other.keys == nil || hasKey)
+					// The journal compares a watch with several commits at once, and then disregards their order.
+					if hasKey && !other.written {
+						other.Changed()
+					}
 				}
 			case action < 4 && !w.changed:
 				c := make(chan struct{}, 1)
@@ -135,6 +155,8 @@ func TestJournalMatchesItsTwin(t *testing.T) {
 				w.waiters = w.waiters[1:]
 			case w.Changed() != w.changed:
 				t.Fatalf("step %d: Changed is %v", step, !w.changed)
+			case w.RestsOnKeys() != (w.written && !w.changed):
+				t.Fatalf("step %d: RestsOnKeys is %v", step, w.RestsOnKeys())
 			}
 		}
 	})
@@ -146,10 +168,10 @@ func BenchmarkDispatch(b *testing.B) {
 		b.Run(fmt.Sprint("10000 watches of ", pages, " pages"), func(b *testing.B) {
 			var j Journal
 			for i := range uint64(10_000) {
-				defer j.Watch(pageRange(1+i%2000, pages), 0).Notify(make(chan struct{}, 1))()
+				defer j.Watch(pageRange(1+i%2000, pages), nil, 0).Notify(make(chan struct{}, 1))()
 			}
 			for page := uint64(0); b.Loop(); page += 5 {
-				j.history.add(pageRange(10_000+page%10_000, 5))
+				j.history.add(pageRange(10_000+page%10_000, 5), nil)
 				j.dispatch()
 			}
 		})

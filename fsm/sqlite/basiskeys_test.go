@@ -1,0 +1,228 @@
+package sqlite
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// ordinarySchema has the tables that an ORM writes. Each fits into one page, so that only keys tell its rows apart.
+const ordinarySchema = `
+	CREATE TABLE users(id TEXT PRIMARY KEY, name TEXT COLLATE NOCASE UNIQUE);
+	CREATE TABLE tasks(id INTEGER PRIMARY KEY AUTOINCREMENT, owner TEXT REFERENCES users, helper TEXT, due, title);
+	CREATE INDEX by_owner ON tasks(owner, due);
+	CREATE INDEX by_helper ON tasks(helper);
+	CREATE TABLE tags(task, tag, color, PRIMARY KEY (task, tag)) WITHOUT ROWID;
+	CREATE INDEX by_tag ON tags(tag);
+	INSERT INTO users VALUES ('ann', 'Ann'), ('bob', 'Bob'), ('zoe', 'Zoe');
+	INSERT INTO tasks VALUES (1, 'ann', 'ann', 5, ''), (2, 'bob', 'bob', 5, '');
+	INSERT INTO tags VALUES (1, 'a', ''), (2, 'b', '')`
+
+// TestBasisIgnoresTheKeysOfOthers checks that the usual queries of a user survive the writes of another user, but not
+// the writes of their own user.
+func TestBasisIgnoresTheKeysOfOthers(t *testing.T) {
+	t.Parallel()
+	const writes = `UPDATE users SET name = name || ' ' WHERE id = '%[1]s';
+		UPDATE tags SET color = color || 'x' WHERE task IN (SELECT id FROM tasks WHERE owner = '%[1]s');
+		UPDATE tasks SET title = title || 'x' WHERE owner = '%[1]s';
+		INSERT INTO tasks(owner, helper, due) VALUES ('%[1]s', '%[1]s', 5)`
+	for _, analyze := range []string{"", "; ANALYZE; UPDATE sqlite_stat1 SET stat = '9999 2 1'; DELETE FROM sqlite_stat4"} {
+		for sql := range strings.Lines(`SELECT * FROM tasks WHERE id = 1
+			SELECT * FROM tasks WHERE id = '1'
+			SELECT * FROM tasks WHERE id IN (1, 77)
+			SELECT * FROM tasks WHERE owner = 'ann'
+			SELECT * FROM tasks WHERE owner = 'ann' ORDER BY due DESC LIMIT 20
+			SELECT * FROM tasks WHERE owner = 'ann' ORDER BY id DESC LIMIT 20
+			SELECT * FROM tasks WHERE owner = 'ann' AND due > 1
+			SELECT * FROM tasks WHERE owner = 'ann' AND due < 9
+			SELECT * FROM tasks WHERE owner = 'ann' AND due >= 1 ORDER BY due DESC
+			SELECT * FROM tasks WHERE owner = 'ann' AND due BETWEEN 1 AND unixepoch('2020-01-01') + 1
+			SELECT * FROM tasks WHERE owner = 'ann' AND (due, id) > (1, 1) ORDER BY due, id
+			SELECT * FROM tasks WHERE owner = 'ann' AND due IN (4, 5)
+			SELECT * FROM tasks WHERE owner = 'ann' OR helper = 'ann'
+			SELECT * FROM tasks WHERE owner IN (SELECT value FROM json_each('["ann", "eve"]'))
+			SELECT count(*), min(due), (SELECT max(due) FROM tasks WHERE owner = 'ann') FROM tasks WHERE owner = 'ann'
+			SELECT * FROM users WHERE name = 'ANN'
+			SELECT * FROM users JOIN tasks ON owner = users.id WHERE users.id = 'ann'
+			SELECT * FROM tasks LEFT JOIN tags ON task = +id WHERE owner = 'ann'
+			SELECT * FROM tags WHERE tag = 'a'
+			SELECT EXISTS (SELECT 1 FROM tasks WHERE owner = 'ann' AND title <> '')`) {
+			w := openTwin(t, "", false)
+			w.entry(1, ordinarySchema+analyze)
+			basis := w.observe(sql)
+			w.entry(2, fmt.Sprintf(writes, "bob"))
+			w.entry(3, fmt.Sprintf(writes, "zoe"))
+			if !basis.RestsOnKeys() {
+				t.Errorf("%s%s: other users have changed the basis", strings.TrimSpace(sql), analyze)
+			}
+			if w.entry(4, fmt.Sprintf(writes, "ann")); !basis.Changed() || len(w.refusals) > 0 {
+				t.Errorf("%s%s: the query has missed entry 4; the refusals are %q", strings.TrimSpace(sql), analyze, w.refusals)
+			}
+		}
+	}
+}
+
+// A keyTrap is a query, and a write that changes its result although a naive comparison of keys does not show that.
+type keyTrap struct{ name, schema, query, write string }
+
+const indexedTable = "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b); CREATE INDEX i ON t(a, b); "
+
+var keyTraps = []keyTrap{
+	{"a row that is absent", indexedTable, "SELECT * FROM t WHERE a = 1", "INSERT INTO t VALUES (1, 1, 1)"},
+	{"a row that leaves", indexedTable + "INSERT INTO t VALUES (1, 1, 1)", "SELECT * FROM t WHERE a = 1", "UPDATE t SET a = 2"},
+	{"a row id that changes", indexedTable + "INSERT INTO t VALUES (1, 1, 1)", "SELECT * FROM t WHERE id = 2", "UPDATE t SET id = 2"},
+	{"a column outside the index", "CREATE TABLE t(a UNIQUE, b); INSERT INTO t VALUES (1, 1)",
+		"SELECT b FROM t WHERE a = 1", "UPDATE t SET b = 2"},
+	{"a row that REPLACE removes", "CREATE TABLE t(a UNIQUE, b UNIQUE); INSERT INTO t VALUES (1, 1)",
+		"SELECT b FROM t WHERE a = 1", "REPLACE INTO t VALUES (2, 1)"},
+	{"IN that gives up at a shorter prefix", indexedTable + "INSERT INTO t VALUES (1, 0, 1)",
+		"SELECT * FROM t WHERE a = 1 AND b IN (1, 2, 3)", "INSERT INTO t VALUES (2, 1, 3)"},
+	{"a range of the second column", indexedTable,
+		"SELECT * FROM t WHERE a = 1 AND b BETWEEN 1 AND 3", "INSERT INTO t VALUES (1, 1, 2)"},
+	{"a range of the first column", indexedTable, "SELECT * FROM t WHERE a BETWEEN 1 AND 3", "INSERT INTO t VALUES (1, 2, 2)"},
+	{"a range of two columns", indexedTable,
+		"SELECT * FROM t WHERE (a, b) >= (1, 1) AND (a, b) <= (3, 3)", "INSERT INTO t VALUES (1, 2, 2)"},
+	{"a range without an end", indexedTable, "SELECT * FROM t WHERE a > 1", "INSERT INTO t VALUES (1, 2, 2)"},
+	{"a range of row ids", indexedTable, "SELECT * FROM t WHERE id > 1", "INSERT INTO t VALUES (2, 2, 2)"},
+	{"count", indexedTable, "SELECT count(*) FROM t", "INSERT INTO t VALUES (2, 2, 2)"},
+	{"the last row", indexedTable, "SELECT max(id) FROM t", "INSERT INTO t VALUES (2, 2, 2)"},
+	{"the second index of an OR", indexedTable + "CREATE INDEX j ON t(b)",
+		"SELECT id FROM t WHERE a = 1 OR b = 2", "INSERT INTO t VALUES (1, 3, 2)"},
+	{"a real number", indexedTable, "SELECT * FROM t WHERE a = 1.0", "INSERT INTO t VALUES (1, 1, 1)"},
+	{"a negative zero", indexedTable, "SELECT * FROM t WHERE a = -0.0", "INSERT INTO t VALUES (1, 0, 1)"},
+	{"a row id with an exponent", indexedTable, "SELECT * FROM t WHERE id = '1.01e2'", "INSERT INTO t VALUES (101, 0, 1)"},
+	{"zeroblob", indexedTable, "SELECT * FROM t WHERE a = zeroblob(2)", "INSERT INTO t VALUES (1, x'0000', 1)"},
+	{"NOCASE", "CREATE TABLE t(a COLLATE NOCASE UNIQUE)", "SELECT * FROM t WHERE a = 'x'", "INSERT INTO t VALUES ('X')"},
+	{"NOCASE after a NUL", "CREATE TABLE t(a COLLATE NOCASE UNIQUE)",
+		"SELECT * FROM t WHERE a = char(120, 0, 97)", "INSERT INTO t VALUES (char(120, 0, 98))"},
+	{"RTRIM", "CREATE TABLE t(a COLLATE RTRIM UNIQUE)", "SELECT * FROM t WHERE a = 'x'", "INSERT INTO t VALUES ('x ')"},
+	{"another collation", "CREATE TABLE t(a COLLATE UINT UNIQUE)", "SELECT * FROM t WHERE a = '7'", "INSERT INTO t VALUES ('07')"},
+	{"an index of an expression", "CREATE TABLE t(a, b); CREATE INDEX i ON t(a + 1, b)",
+		"SELECT * FROM t WHERE a + 1 = 2 AND b = 5", "INSERT INTO t VALUES (1, 5)"},
+	{"a virtual column", "CREATE TABLE t(a, v AS (a + 1), b); CREATE INDEX i ON t(v); CREATE INDEX j ON t(b)",
+		"SELECT * FROM t WHERE v = 2", "INSERT INTO t VALUES (1, 5)"},
+	{"a row that is older than its column", "CREATE TABLE t(a); INSERT INTO t VALUES (1); ALTER TABLE t ADD c DEFAULT 7; " +
+		"CREATE INDEX i ON t(c)", "SELECT * FROM t WHERE c = 7", "DELETE FROM t WHERE a = 1"},
+	{"the copy of such a row", "CREATE TABLE s(a); INSERT INTO s VALUES (1); ALTER TABLE s ADD c DEFAULT 7; " +
+		"CREATE INDEX j ON s(c); CREATE TABLE t(a, c DEFAULT 7); CREATE INDEX i ON t(c)",
+		"SELECT * FROM t WHERE c = 7", "INSERT INTO t SELECT * FROM s"},
+	{"truncation", indexedTable + "INSERT INTO t VALUES (1, 1, 1)", "SELECT * FROM t WHERE a = 1", "DELETE FROM T"},
+	{"very many rows", indexedTable, "SELECT * FROM t WHERE a = 9000",
+		"INSERT INTO t SELECT value, value, 0 FROM generate_series(1, 9000)"},
+	{"a very large row", "CREATE TABLE t(a UNIQUE, b); INSERT INTO t VALUES (1, zeroblob(3000000))",
+		"SELECT a FROM t WHERE a = 1", "DELETE FROM t WHERE a = 1"},
+	{"very many seeks", indexedTable, "SELECT t.* FROM generate_series(1, 2000) CROSS JOIN t ON id = value",
+		"INSERT INTO t VALUES (2000, 0, 0)"},
+	{"sqlite_sequence", "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT)",
+		"SELECT * FROM sqlite_sequence", "INSERT INTO t VALUES (1)"},
+	{"a virtual table", "CREATE VIRTUAL TABLE f USING fts5(x)", "SELECT * FROM f('a')", "INSERT INTO f VALUES ('a')"},
+	{"a shadow table", "CREATE VIRTUAL TABLE r USING rtree(id, a, b); INSERT INTO r VALUES (1, 1, 1)",
+		"SELECT * FROM r_rowid WHERE rowid = 1", "DELETE FROM r WHERE id = 1"},
+	{"truncation by a cascade from a shadow table", `CREATE VIRTUAL TABLE r USING rtree(id, a, b); INSERT INTO r VALUES (1, 1, 1);
+		CREATE TABLE child(id REFERENCES r_rowid ON DELETE CASCADE); INSERT INTO child VALUES (1); ` + indexedTable +
+		"INSERT INTO t VALUES (1, 1, 1); CREATE TRIGGER g AFTER DELETE ON child BEGIN DELETE FROM t; END",
+		"SELECT * FROM t WHERE a = 1", "DELETE FROM r"},
+}
+
+func TestBasisAvoidsTheTrapsOfKeys(t *testing.T) {
+	t.Parallel()
+	for _, trap := range keyTraps {
+		w := openTwin(t, "", false)
+		w.entry(1, trap.schema)
+		before, basis := w.rowsAndBasis(trap.query)
+		w.entry(2, trap.write)
+		if after, _ := w.rowsAndBasis(trap.query); after == before || len(w.refusals) > 0 {
+			t.Errorf("%s: the write has not changed the result; the refusals are %q", trap.name, w.refusals)
+		}
+		if !basis.Changed() {
+			t.Errorf("%s: the query has missed entry 2", trap.name)
+		}
+	}
+}
+
+// TestBasisFollowsRowsToOtherPages splits the pages of a query by writes of other keys.
+func TestBasisFollowsRowsToOtherPages(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	w.entry(1, "CREATE TABLE t(id INTEGER PRIMARY KEY, x); INSERT INTO t VALUES (0, 'old')")
+	basis := w.observe("SELECT x FROM t WHERE id = 0")
+	w.entry(2, "INSERT INTO t SELECT value, zeroblob(1000) FROM generate_series(1, 100)")
+	if !basis.RestsOnKeys() {
+		t.Fatal("other rows have changed the basis")
+	}
+	if w.entry(3, "UPDATE t SET x = 'new' WHERE id = 0"); !basis.Changed() {
+		t.Error("the query has missed entry 3")
+	}
+}
+
+// TestBasisOfTheFirstQueryOfATable covers a commit that has computed no keys, because no query had read its table yet.
+func TestBasisOfTheFirstQueryOfATable(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, t.TempDir()+"/db", false)
+	w.entry(1, indexedTable)
+	w.begin(2)
+	w.script(2, "INSERT INTO t VALUES (1, 1, 1)")
+	basis := w.observe("SELECT * FROM t WHERE a = 1")
+	if w.end(2); !basis.Changed() {
+		t.Error("the query has missed entry 2")
+	}
+}
+
+// TestBasisOfAnOldSchemaLeavesTheCatalogAlone lets a query describe a table after an index has been added to it.
+func TestBasisOfAnOldSchemaLeavesTheCatalogAlone(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, t.TempDir()+"/db", false)
+	w.entry(1, "CREATE TABLE t(id INTEGER PRIMARY KEY, a)")
+	old := w.begunReader()
+	defer old.Close()
+	w.entry(2, "CREATE INDEX i ON t(a)")
+	basis := w.observe("SELECT * FROM t WHERE a = 1")
+	_, _, err := old.Observe(t.Context(), &record.SQLStatement{SQL: []byte("SELECT * FROM t WHERE id = 1")})
+	w.must(err)
+	if w.entry(3, "INSERT INTO t VALUES (5, 1)"); !basis.Changed() {
+		t.Error("the query has missed entry 3")
+	}
+}
+
+// TestBasisAfterAnOldRecord applies a record whose format is older than the preupdate hook.
+func TestBasisAfterAnOldRecord(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	w.entry(1, indexedTable)
+	basis := w.observe("SELECT * FROM t WHERE a = 1")
+	w.begin(2)
+	w.change.Format = record.FormatCaptureRowChanges - 1
+	w.exec(2, record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (1, 1, 1)")}), false)
+	if w.end(2); !basis.Changed() {
+		t.Error("the query has missed entry 2")
+	}
+}
+
+// TestObserveLeavesTheStatementAsItWas runs one cached statement as a live query and as an ordinary query in turn. With
+// statistics, SQLite also compiles it again for each parameter.
+func TestObserveLeavesTheStatementAsItWas(t *testing.T) {
+	t.Parallel()
+	for _, analyze := range []string{"", "; ANALYZE"} {
+		w := openTwin(t, "", false)
+		w.entry(1, indexedTable+"INSERT INTO t SELECT value, value % 100, value FROM generate_series(0, 999)"+analyze)
+		for a := range int64(6) {
+			x := record.SQLStatement{SQL: []byte("SELECT min(id) FROM t WHERE a = ?")}
+			x.Params = record.NewSQLParams(record.SQLValue{Type: record.SQLInteger, Int: a})
+			r := w.begunReader()
+			live, basis, err := r.Observe(t.Context(), &x)
+			w.must(err)
+			ordinary, err := r.Query(t.Context(), &Query{SQLStatement: x})
+			w.must(err)
+			r.Close()
+			w.entry(uint64(2+2*a), fmt.Sprintf("UPDATE t SET b = -b WHERE a = %d", a+1))
+			rested := basis.RestsOnKeys()
+			w.entry(uint64(3+2*a), fmt.Sprintf("DELETE FROM t WHERE a = %d", a))
+			if live.Rows[0][0].Int != a || ordinary.Rows[0][0].Int != a || !rested || !basis.Changed() {
+				t.Errorf("%d%s: the rows are %v and %v, RestsOnKeys was %v, and Changed is %v",
+					a, analyze, live.Rows, ordinary.Rows, rested, basis.Changed())
+			}
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package watch
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// RowID is the position of the column that stands for the row id.
+const RowID = -1
+
+// A Table says which keys the rows of a table have. It is immutable.
+type Table struct {
+	Name string
+	// Trees has the B-tree of the table and the B-trees of all its indexes.
+	Trees []Tree
+	// Internal is true if SQLite or a virtual table may change the rows without the knowledge of Writes.
+	Internal bool
+}
+
+// A Tree is a B-tree of a table.
+type Tree struct {
+	Root uint32
+	// Columns are the leading columns of the tree's order, as far as Key.Then can stand for their values. They end before
+	// an expression, for example, and may be empty.
+	Columns []Column
+}
+
+// A Column is a column of a table.
+type Column struct {
+	Position   int // the index in the table, or RowID
+	HasDefault bool
+}
+
+// Tree returns the tree with the given root page. If t has no such tree, the result has no columns.
+func (t *Table) Tree(root uint32) Tree {
+	if i := slices.IndexFunc(t.Trees, func(tree Tree) bool { return tree.Root == root }); i >= 0 {
+		return t.Trees[i]
+	}
+	return Tree{Root: root}
+}
+
+// A Catalog has the tables of one schema that live queries have read. The queries add the tables, so that commits need no
+// SQL of their own, and compute no keys for other tables. It is safe for concurrent use.
+type Catalog struct {
+	mu     sync.RWMutex
+	byRoot map[uint32]*Table
+	byName map[string]*Table // keyed by the lowercase name
+}
+
+// Add adds a table.
+func (c *Catalog) Add(t *Table) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byRoot == nil {
+		c.byRoot, c.byName = map[uint32]*Table{}, map[string]*Table{}
+	}
+	c.byName[syntax.FoldName(t.Name)] = t
+	for _, tree := range t.Trees {
+		c.byRoot[tree.Root] = t
+	}
+}
+
+// TableOf returns the table that has a tree with the given root page, or nil if that table has not been added.
+func (c *Catalog) TableOf(root uint32) *Table {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.byRoot[root]
+}
+
+func (c *Catalog) named(name string) *Table {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.byName[syntax.FoldName(name)]
+}
