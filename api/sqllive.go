@@ -81,8 +81,10 @@ func (h *liveHandler) resolve(r *request, requested []sqlStatement) (statements 
 	return statements, nil
 }
 
-// count counts run in the metrics, unless other connections have done all of its work.
+// count counts run in the metrics. It is no run for them if other connections have done all of its work.
 func (h *liveHandler) count(run *node.LiveRun) {
+	h.metrics.Audits.Add(float64(run.Audits))
+	h.metrics.Missed.Add(float64(run.Missed))
 	if run.Executed {
 		h.metrics.Runs.Inc()
 	}

@@ -72,7 +72,9 @@ func (s *liveStream) advance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.h.metrics.Wait.Observe(run.Waited.Seconds())
+	if !run.OnlyAudit {
+		s.h.metrics.Wait.Observe(run.Waited.Seconds())
+	}
 	if err := streams.missingKey(); err != nil {
 		return err
 	}

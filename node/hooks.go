@@ -21,6 +21,7 @@ type Hooks struct {
 	StaleAfter      time.Duration // how far a node may be behind before it is stale
 	ClaimTimeout    time.Duration // how long a member has to claim its queued SQL requests
 	MaxSilence      time.Duration // how long the queued SQL requests of a silent member keep their places
+	AuditInterval   time.Duration // the time within which a live query that rests on its keys runs again
 	SnapshotEntries uint64        // log entries after which a snapshot is due
 	TrailingLogs    uint64        // log entries kept before a snapshot
 	// ManyKeys is the total size of the keys, in bytes, above which snapshots become incremental.

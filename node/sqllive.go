@@ -24,9 +24,9 @@ const (
 )
 
 // newLiveHub returns a hub whose results take a small part of the memory. The largest result always fits.
-func newLiveHub() *livequery.Hub {
+func newLiveHub(auditInterval time.Duration) *livequery.Hub {
 	const share, least, most = 64, 2 * sqlite.MaxLiveBytes, 32 << 20
-	return livequery.NewHub(int(min(max(resources.HeapLimit()/share, least), most)))
+	return livequery.NewHub(int(min(max(resources.HeapLimit()/share, least), most)), cmp.Or(auditInterval, livequery.DefaultAuditInterval))
 }
 
 // LiveQuery runs statements again when their results may have changed. Call Start, then AwaitChange and Rerun in turn,
@@ -40,9 +40,11 @@ type LiveQuery struct {
 // LiveRun is the outcome of one run of a LiveQuery.
 type LiveRun struct {
 	livequery.Run
-	// Took is the running time of the results, on whichever connection they were computed. Waited is the remaining
-	// time that the call has lasted.
+	// Took is the running time of the results, on whichever connection they were computed, without audits. Waited is the
+	// remaining time that the call has lasted.
 	Waited, Took time.Duration
+	// OnlyAudit is true if no change has caused the run. Both durations are then zero.
+	OnlyAudit bool
 }
 
 // Live returns a LiveQuery that has not run yet.
@@ -60,7 +62,7 @@ func (q *LiveQuery) Close() { q.query.Close() }
 // Discard drops the results of the latest run, which the caller cannot send yet. The next run makes up for them.
 func (q *LiveQuery) Discard(run *LiveRun) { q.query.Discard(&run.Run) }
 
-// AwaitChange waits until a result may have changed, and the next run is due. The only error is the error of ctx.
+// AwaitChange waits until the next run is due. The only error is the error of ctx.
 func (q *LiveQuery) AwaitChange(ctx context.Context) error { return q.query.AwaitChange(ctx) }
 
 // Start returns the results of all statements. It is admitted and metered like a query, and its results are as fresh.
@@ -95,6 +97,10 @@ func (q *LiveQuery) Rerun(ctx context.Context, timeout time.Duration) (LiveRun, 
 		return LiveRun{}, err
 	}
 	later := laterRunner{liveRunner: liveRunner{q: q, began: time.Now()}, timeout: timeout}
+	if q.query.NeedsOnlyAudit() {
+		run, err := q.query.Audit(admission.InLastLine(ctx), &later)
+		return LiveRun{Run: run, OnlyAudit: true}, err
+	}
 	run, err := q.query.Next(ctx, &later)
 	return later.timed(run), err
 }
@@ -121,7 +127,7 @@ func (r *liveRunner) execute(ctx context.Context, reader *sqlite.Reader, offset 
 }
 
 func (r *liveRunner) timed(run livequery.Run) LiveRun {
-	took := r.took + run.Saved
+	took := r.took - run.Audited + run.Saved
 	return LiveRun{Run: run, Took: took, Waited: max(time.Since(r.began)-took, 0)}
 }
 

@@ -28,7 +28,8 @@ type audience struct {
 
 func newAudience(t *testing.T) *audience {
 	t.Parallel()
-	a := &audience{t: t, sql: nodetest.Open(t, func(s *nodetest.Settings) { s.SQL.Open = true }).SQL}
+	n := nodetest.Open(t, func(s *nodetest.Settings) { s.SQL.Open, s.AuditInterval = true, time.Millisecond })
+	a := &audience{t: t, sql: n.SQL}
 	a.write("CREATE TABLE t AS SELECT 0 AS x; CREATE TABLE u AS SELECT 100 AS x; CREATE TABLE texts(sql)")
 	return a
 }
@@ -318,5 +319,25 @@ func TestCallsShareWhileTheirTextAllowsIt(t *testing.T) {
 			a.want(a.next(viewers[i]), offset, want)
 		}
 		a.wantRuns(step.runs)
+	}
+}
+
+// TestNobodyPaysForAnAudit audits a slow statement, first alone and then in the run of another statement.
+func TestNobodyPaysForAnAudit(t *testing.T) {
+	a := newAudience(t)
+	const slow = "sum(x + value) FROM t, generate_series(1, 100000) WHERE t.rowid = 1"
+	q := a.follow(selecting(slow, 0), selecting("x FROM u", 0))
+	a.write("INSERT INTO t VALUES (1)")
+	if run := a.next(q); !run.OnlyAudit || run.Audits != 1 || run.Took != 0 {
+		t.Errorf("the audit is %+v", run)
+	}
+
+	a.write("INSERT INTO t VALUES (2); UPDATE u SET x = 101")
+	a.check(q.AwaitChange(t.Context()))
+	began := time.Now()
+	run, err := q.Rerun(t.Context(), time.Minute)
+	a.check(err)
+	if run.OnlyAudit || run.Audits != 1 || run.Audited == 0 || run.Took+run.Audited > time.Since(began) {
+		t.Errorf("the run is %+v", run)
 	}
 }

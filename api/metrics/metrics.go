@@ -75,7 +75,7 @@ func New(n *node.Node, memory Budget, version string, certificates map[string]fu
 	registry.MustRegister(
 		m.StatePuts, m.StateDeletes, m.VectorOps, m.SSEClients, m.Gaps, m.Replays, m.RateLimited,
 		m.SQLQueries, m.SQLStatements, m.requests, m.seconds, m.SearchSeconds,
-		m.Live.Connections, m.Live.Runs, m.Live.Wait,
+		m.Live.Connections, m.Live.Runs, m.Live.Audits, m.Live.Missed, m.Live.Wait,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		nodeCollector{n},

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"math/bits"
@@ -39,7 +40,9 @@ const (
 	suspectLine = 2 * magnitudes
 	// sharedLine is for the jobs of InOneLine.
 	sharedLine = suspectLine + 1
-	lineCount  = sharedLine + 1
+	// lastLine is for the jobs of InLastLine.
+	lastLine  = sharedLine + 1
+	lineCount = lastLine + 1
 
 	// maxWakeCharge keeps a pause of the whole process from being charged to paced work.
 	maxWakeCharge = 10 * time.Millisecond
@@ -99,12 +102,18 @@ type Job struct {
 	charged time.Duration // the running time that has been charged to the tier
 }
 
-type oneLineKey struct{}
+// lineKey is the key of a context value that names the line of its jobs.
+type lineKey struct{}
 
 // InOneLine returns a context whose jobs wait in one line of each tier, whatever their kind and cost. However many they
 // are, other jobs therefore never wait behind more than one of them at a time.
 func InOneLine(ctx context.Context) context.Context {
-	return context.WithValue(ctx, oneLineKey{}, true)
+	return context.WithValue(ctx, lineKey{}, sharedLine)
+}
+
+// InLastLine returns a context whose jobs start only while no other job of their tier waits. It overrides InOneLine.
+func InLastLine(ctx context.Context) context.Context {
+	return context.WithValue(ctx, lineKey{}, lastLine)
 }
 
 // Enter waits until a job of the given expected cost may run. The caller must call End on the result. The only error
@@ -131,7 +140,7 @@ func (b *Background) Pace(ctx context.Context, kind Kind, cost time.Duration) er
 }
 
 func (b *Background) enter(ctx context.Context, t *tier, kind Kind, cost time.Duration) (*Job, error) {
-	j := b.enqueue(t, kind, cost, ctx.Value(oneLineKey{}) != nil)
+	j := b.enqueue(ctx, t, kind, cost)
 	select {
 	case <-j.started:
 		return j, nil
@@ -141,15 +150,18 @@ func (b *Background) enter(ctx context.Context, t *tier, kind Kind, cost time.Du
 	}
 }
 
-func (b *Background) enqueue(t *tier, kind Kind, cost time.Duration, inOneLine bool) *Job {
+func (b *Background) enqueue(ctx context.Context, t *tier, kind Kind, cost time.Duration) *Job {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	j := &Job{b: b, tier: t, kind: kind, started: make(chan struct{})}
-	if inOneLine {
-		j.joinLine(sharedLine)
-	} else {
-		j.joinLine(t.lineFor(kind, cost))
+	index, isNamed := ctx.Value(lineKey{}).(int)
+	if !isNamed {
+		index = t.lineFor(kind, cost)
 	}
+	if index == lastLine {
+		kind = 0 // The job must not make the other jobs of its kind look like a crowd, or like suspects.
+	}
+	j := &Job{b: b, tier: t, kind: kind, started: make(chan struct{})}
+	j.joinLine(index)
 	b.serve(t)
 	return j
 }
@@ -257,7 +269,7 @@ func (b *Background) serve(t *tier) {
 		}
 		j := t.next()
 		j.leaveLine()
-		t.clock = j.line.served
+		t.clock = max(t.clock, j.line.served)
 		t.running++
 		j.granted = time.Now()
 		close(j.started)
@@ -274,10 +286,10 @@ func (b *Background) resume(t *tier) {
 // next returns the first job of the line that has had the least running time. t must have a waiter.
 func (t *tier) next() *Job {
 	var least *line
-	for i := range t.lines {
+	for i := range lastLine {
 		if l := &t.lines[i]; l.jobs.Len() > 0 && (least == nil || l.served < least.served) {
 			least = l
 		}
 	}
-	return least.jobs.Front().Value.(*Job)
+	return cmp.Or(least, &t.lines[lastLine]).jobs.Front().Value.(*Job)
 }

@@ -239,3 +239,27 @@ func TestOverrunFreesTheSlot(t *testing.T) {
 		other.End(0)
 	})
 }
+
+func TestLastLineWaitsForAllOtherJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBackground(1)
+		var order string
+		enter := func(ctx context.Context, name string) {
+			go func() {
+				job, _ := b.Enter(ctx, 1, time.Millisecond)
+				order += name
+				job.End(time.Millisecond)
+			}()
+			synctest.Wait()
+		}
+		running, _ := b.Enter(t.Context(), 1, 0)
+		enter(InLastLine(InOneLine(t.Context())), "z")
+		for _, name := range []string{"a", "b", "c"} {
+			enter(t.Context(), name)
+		}
+		running.End(0)
+		if synctest.Wait(); order != "abcz" {
+			t.Errorf("the jobs have run in the order %s", order)
+		}
+	})
+}

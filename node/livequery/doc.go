@@ -20,6 +20,7 @@
 //	statement.go   statements, their keys and their results
 //	execute.go     runs the statements on a snapshot, or takes the results of their topics
 //	group.go       lets connections with equal lists of statements take each other's runs
+//	audit.go       runs a statement once more if only its keys say that its result holds
 //	hub.go         Hub, through which the connections of a node find their groups and topics
 //	cache.go       keeps encoded results until all connections have taken them
 package livequery

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"reflect"
 	"slices"
 	"time"
 
@@ -61,12 +62,26 @@ func (x *execution) lookUp(ctx context.Context, i int) (err error) {
 	if s.Call == nil {
 		return nil
 	}
-	if l == nil || l.basis.Changed() {
-		l = new(lookup)
+	last := l
+	isAudit := last != nil && x.q.hub.needsAudit(&last.observation)
+	if last == nil || isAudit || last.basis.Changed() {
+		l = &lookup{observation: observation{began: time.Now()}}
 		l.found, l.basis, err = x.reader.Observe(ctx, &s.Call.Lookup)
 		x.next.lookups[i] = l
 	}
+	if isAudit && err == nil {
+		differs := !reflect.DeepEqual(last.found.Rows, l.found.Rows)
+		x.countAudit(time.Since(l.began), differs && last.contradicts(&l.observation))
+	}
 	return cmp.Or(x.q.bind(s, l, err), err)
+}
+
+func (x *execution) countAudit(took time.Duration, missed bool) {
+	x.run.Audits++
+	x.run.Audited += took
+	if missed {
+		x.run.Missed++
+	}
 }
 
 // reuse takes the latest result of statement i on any connection, if it holds for the reader too.
@@ -75,7 +90,7 @@ func (x *execution) reuse(i int) bool {
 	if r == nil || r == x.q.state.results[i] && x.q.state.ticks(i) {
 		return false
 	}
-	if r.hasTicked() || !r.basis.HoldsFor(x.reader) || !x.q.take(i, r, &x.run) {
+	if r.hasTicked() || x.q.hub.needsAudit(&r.observation) || !r.basis.HoldsFor(x.reader) || !x.q.take(i, r, &x.run) {
 		return false
 	}
 	x.next.results[i] = r
@@ -88,16 +103,22 @@ func (x *execution) observe(ctx context.Context, i int) error {
 	if last == nil || last.key != s.key {
 		last = &result{} // Another text has another cost.
 	}
-	began := time.Now()
+	began, isAudit := time.Now(), !x.q.isStale(i)
 	res, basis, err := x.reader.Observe(ctx, &s.SQLStatement)
 	if err != nil {
 		return err
 	}
 	encoded := x.q.encoding.Encode(&res, x.room)
-	r := &result{key: s.key, hash: sha256.Sum256(encoded), size: len(encoded), basis: basis, began: x.next.began}
+	r := &result{key: s.key, hash: sha256.Sum256(encoded), size: len(encoded)}
+	r.observation = observation{basis: basis, began: x.next.began}
 	r.took = time.Since(began)
 	r.cost = min(r.took, cmp.Or(last.took, r.took))
-	x.next.results[i], x.run.Results[i], x.run.Executed = r, encoded, true
+	x.next.results[i], x.run.Results[i] = r, encoded
+	if isAudit {
+		x.countAudit(r.took, r.hash != last.hash && last.contradicts(&r.observation))
+	} else {
+		x.run.Executed = true
+	}
 	return nil
 }
 

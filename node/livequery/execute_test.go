@@ -16,7 +16,7 @@ func TestClockStatementsTickTogether(t *testing.T) {
 		{SQLStatement: record.SQLStatement{SQL: []byte("SELECT unixepoch() AS b")}},
 	}
 	for _, viewers := range []int{1, 2} {
-		hub := NewHub(sqlite.MaxLiveBytes)
+		hub := NewHub(sqlite.MaxLiveBytes, DefaultAuditInterval)
 		var q *Query
 		for range viewers {
 			q = hub.Open(statements, firstInteger)

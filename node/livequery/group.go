@@ -147,7 +147,7 @@ func (q *Query) take(i int, r *result, run *Run) bool {
 			return false
 		}
 	}
-	if r.hash != s.sent || r != q.state.results[i] && q.isDue(i) {
+	if r.hash != s.sent || r != q.state.results[i] && q.isStale(i) {
 		run.Saved += r.took
 	}
 	return true

@@ -19,7 +19,7 @@ func TestUsersStopSharingWhenTheTextBecomesPersonal(t *testing.T) {
 }
 
 func testUsersStopSharing(t *testing.T) {
-	store, hub := openStore(t), NewHub(sqlite.MaxLiveBytes)
+	store, hub := openStore(t), NewHub(sqlite.MaxLiveBytes, DefaultAuditInterval)
 	common := record.SQLStatement{SQL: []byte("SELECT 0")}
 	personal := false
 	follow := func(user int) directRunner {

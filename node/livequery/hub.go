@@ -3,6 +3,7 @@ package livequery
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Hub holds what the live queries of a node share. It is safe for concurrent use.
@@ -11,15 +12,18 @@ type Hub struct {
 	starting, following registry[group]
 	topics              registry[topic]
 	cache               cache
+	auditInterval       time.Duration
 }
 
-// NewHub returns a Hub that keeps at most cacheBytes of encoded results.
-func NewHub(cacheBytes int) *Hub {
+// NewHub returns a Hub that keeps at most cacheBytes of encoded results. For auditInterval, see DefaultAuditInterval.
+func NewHub(cacheBytes int, auditInterval time.Duration) *Hub {
 	return &Hub{
 		starting:  newRegistry(newGroup),
 		following: newRegistry(newGroup),
 		topics:    newRegistry(func() *topic { return new(topic) }),
 		cache:     newCache(cacheBytes),
+
+		auditInterval: auditInterval,
 	}
 }
 

@@ -33,7 +33,7 @@ func TestCacheEvictsBySizeAndAge(t *testing.T) {
 }
 
 func TestClosedQueriesLeaveNothingBehind(t *testing.T) {
-	h := NewHub(0)
+	h := NewHub(0, DefaultAuditInterval)
 	call := Statement{Call: &Call{Bind: func(*record.SQLResult, error) (record.SQLStatement, error) {
 		return record.SQLStatement{SQL: []byte("SELECT 1")}, nil
 	}}}

@@ -23,7 +23,7 @@ type Query struct {
 	encoding      Encoding
 	subscriptions []subscription
 	state         *state
-	// changed is signaled when a page that state depends on may have changed. Calling all of stops ends these signals.
+	// changed is signaled when a result of state may have changed. Calling all of stops ends these signals.
 	changed task.Signal
 	stops   []func()
 
@@ -63,10 +63,14 @@ type Run struct {
 	// Results has the encoded result of each statement at Offset, or nil if that result is unchanged. Their bytes must
 	// not be modified.
 	Results [][]byte
-	// Executed is false if this connection has not had to run any of its statements.
+	// Executed is false if this connection has not had to run any of its statements, except for audits.
 	Executed bool
 	// Saved is the running time of the results that other connections have provided.
 	Saved time.Duration
+	// Audits counts the statements that have run only to be audited, and Audited is their running time. Missed counts the
+	// audits that have found a change.
+	Audits, Missed int
+	Audited        time.Duration
 }
 
 // Size returns the total size of the results, which is zero if none has changed.
@@ -121,25 +125,45 @@ func (q *Query) Discard(run *Run) {
 	run.Results = nil
 }
 
-// AwaitChange waits until a result may have changed, and the next run is due. The only error is the error of ctx.
+// AwaitChange waits until a result may have changed or needs an audit, and the next run is due. The only error is the
+// error of ctx.
 func (q *Query) AwaitChange(ctx context.Context) error {
 	if rest := runInterval - time.Since(q.state.began); rest > 0 && !task.Sleep(ctx, rest) {
 		return ctx.Err()
 	}
-	for i, r := range q.state.results {
-		if l := q.state.lookups[i]; q.isDue(i) || l != nil && l.basis.Changed() {
+	defer q.notifyAtTick()()
+	for !q.hasChanged() && !q.needsAudit() {
+		select {
+		case <-q.changed:
 			return ctx.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(q.hub.untilAuditCheck()):
 		}
-		if r.basis.ReadClock {
-			tick := time.AfterFunc(r.untilTick(), q.changed.Notify)
-			defer tick.Stop()
-		}
-	}
-	select {
-	case <-q.changed:
-	case <-ctx.Done():
 	}
 	return ctx.Err()
+}
+
+// notifyAtTick signals q.changed when the statements that read the clock are due, unless stop is called before.
+func (q *Query) notifyAtTick() (stop func()) {
+	var stops []func()
+	for _, r := range q.state.results {
+		if r.basis.ReadClock {
+			tick := time.AfterFunc(r.untilTick(), q.changed.Notify)
+			stops = append(stops, func() { tick.Stop() })
+		}
+	}
+	return func() { callAll(stops) }
+}
+
+// hasChanged reports whether any result or text may have changed.
+func (q *Query) hasChanged() bool {
+	for i, l := range q.state.lookups {
+		if q.isStale(i) || l != nil && l.basis.Changed() {
+			return true
+		}
+	}
+	return false
 }
 
 // ExpectedCost returns how long the statements that are due have taken before. First must have succeeded.
@@ -152,8 +176,13 @@ func (q *Query) ExpectedCost() (cost time.Duration) {
 	return cost
 }
 
-// isDue reports whether the client may lack the current result of statement i, as that statement is bound.
+// isDue reports whether the next run includes statement i.
 func (q *Query) isDue(i int) bool {
+	return q.isStale(i) || q.hub.needsAudit(&q.state.results[i].observation)
+}
+
+// isStale reports whether the client may lack the current result of statement i, as that statement is bound.
+func (q *Query) isStale(i int) bool {
 	s, r := &q.subscriptions[i], q.state.results[i]
 	return r == nil || r.key != s.key || r.hash != s.sent || r.basis.Changed() || q.state.ticks(i)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // Statement is a statement of a live query.
@@ -44,17 +43,16 @@ func (e Encoding) keyOf(statements ...record.SQLStatement) digest {
 
 // A lookup is one run of Call.Lookup. It is immutable.
 type lookup struct {
+	observation
 	found record.SQLResult
-	basis sqlite.Basis
 }
 
 // A result describes one run of a statement, without its rows. It is immutable.
 type result struct {
-	key   digest // identifies the statement
-	hash  digest // identifies the encoded rows
-	size  int
-	basis sqlite.Basis
-	began time.Time
+	observation
+	key  digest // identifies the statement
+	hash digest // identifies the encoded rows
+	size int
 	// took is the running time. cost is the lower of the latest two running times, because a busy machine only ever
 	// adds to a running time.
 	took, cost time.Duration
