@@ -65,7 +65,7 @@ func (r *run) options(s setup) harness.Options {
 		},
 		API: func(cfg *api.Config) { cfg.APIKey = apiKey },
 		Hooks: func(_ string, h *node.Hooks) {
-			h.TrailingLogs = trailingEntries
+			h.TrailingLogs, h.AuditInterval = trailingEntries, r.auditInterval
 			h.StaleAfter = time.Hour // A stale node would break its connections, and thereby hide a missed change.
 		},
 	}

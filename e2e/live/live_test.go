@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -69,16 +70,20 @@ type run struct {
 	victim *harness.Member
 	logs   map[string]*nodeLog // by node id
 
+	// auditInterval is short in every other seed, so that audits run between the writes. Otherwise it is zero.
+	auditInterval time.Duration
+
 	queries       []query
 	subscriptions []*subscription
 	history       history
 	trace         []string // the writes and faults so far
-	counts        struct{ writes, refused, results, errors, breaks int }
+	counts        struct{ writes, refused, results, errors, breaks, audits int }
 }
 
 // startEmpty starts a cluster without tables.
 func startEmpty(t *testing.T, seed uint64, s setup) *run {
 	r := &run{t: t, random: rand.New(rand.NewPCG(seed, 1)), logs: map[string]*nodeLog{}}
+	r.auditInterval = time.Duration(seed%2) * 400 * time.Millisecond
 	rules, err := grammar.Parse(os.DirFS("testdata"))
 	r.must(err)
 	r.sql = rules.Generator(seed)
@@ -150,6 +155,27 @@ func (r *run) settle() {
 	for _, s := range r.subscriptions {
 		s.catchUp()
 	}
+	r.checkAudits()
+}
+
+// checkAudits fails if a result has arrived only because an audit has repaired it.
+func (r *run) checkAudits() {
+	audits := 0
+	for _, m := range r.nodes {
+		if m == r.victim {
+			continue
+		}
+		metrics := m.Succeed(http.MethodGet, "/v1/metrics", "", "Authorization", "Bearer "+apiKey).Text
+		if !strings.Contains(metrics, "\nkissvdb_sql_live_missed_updates_total 0\n") {
+			r.t.Fatalf("an audit on %s has found a missed update", m.ID)
+		}
+		_, rest, _ := strings.Cut(metrics, "\nkissvdb_sql_live_audits_total ")
+		var count float64
+		_, err := fmt.Sscan(rest, &count)
+		r.must(err)
+		audits += int(count)
+	}
+	r.counts.audits = max(r.counts.audits, audits) // A restart resets the metrics of a node.
 }
 
 // healthy returns a client of a random node other than the victim.

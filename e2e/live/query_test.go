@@ -14,10 +14,10 @@ import (
 const apiKey = "a key of more than thirty-two bytes"
 
 const (
-	plainQueries = 32
-	users        = 2 // Their subjects count from 1.
-	calls        = 3 // Their names count from c1, as in the rules.
-	lists        = 4 // the number of lists with several statements
+	plainQueries = 48 // Every third of them comes from the rule "keyed".
+	users        = 2  // Their subjects count from 1.
+	calls        = 3  // Their names count from c1, as in the rules.
+	lists        = 4  // the number of lists with several statements
 	// viewers is the number of connections that follow each list. It exceeds the number of nodes, so that some of them
 	// always share a node.
 	viewers = 4
@@ -32,8 +32,8 @@ type query struct {
 
 // generateQueries adds the plain queries, and then the calls of each user in turn.
 func (r *run) generateQueries() {
-	for range plainQueries {
-		s := client.Statement{SQL: r.sql.Expand("query")}
+	for i := range plainQueries {
+		s := client.Statement{SQL: r.sql.Expand([]string{"query", "query", "keyed"}[i%3])}
 		if strings.Contains(s.SQL, ":n") {
 			s.Params = []any{client.Named{"n": r.random.IntN(4)}}
 		}

@@ -186,17 +186,19 @@ func TestBasisOfAnOldSchemaLeavesTheCatalogAlone(t *testing.T) {
 	}
 }
 
-// TestBasisAfterAnOldRecord applies a record whose format is older than the preupdate hook.
+// TestBasisAfterAnOldRecord applies records whose formats are older than the preupdate hook, or than its reading of rows.
 func TestBasisAfterAnOldRecord(t *testing.T) {
 	t.Parallel()
-	w := openTwin(t, "", false)
-	w.entry(1, indexedTable)
-	basis := w.observe("SELECT * FROM t WHERE a = 1")
-	w.begin(2)
-	w.change.Format = record.FormatCaptureRowChanges - 1
-	w.exec(2, record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (1, 1, 1)")}), false)
-	if w.end(2); !basis.Changed() {
-		t.Error("the query has missed entry 2")
+	for _, format := range []uint64{record.FormatCaptureRowChanges - 1, record.FormatStamps - 1} {
+		w := openTwin(t, "", false)
+		w.entry(1, indexedTable)
+		basis := w.observe("SELECT * FROM t WHERE a = 1")
+		w.begin(2)
+		w.change.Format = format
+		w.exec(2, record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (1, 1, 1)")}), false)
+		if w.end(2); !basis.Changed() {
+			t.Errorf("format %d: the query has missed entry 2", format)
+		}
 	}
 }
 
