@@ -23,4 +23,4 @@ const (
 
 // mutations lists all bugs that this command can inject.
 var mutations = slices.Concat(consensusMutations, storeMutations, shortageMutations, majorityMutations, liveMutations,
-	setMutations, embeddingMutations)
+	keyMutations, setMutations, embeddingMutations)

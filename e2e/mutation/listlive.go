@@ -1,7 +1,7 @@
 package main
 
 // outdated matches the messages with which e2e/live reports a missed change.
-const outdated = "the latest state has not arrived|differs from the query at its offset"
+const outdated = "the latest state has not arrived|differs from the query at its offset|has found a missed update"
 
 // missedEntry matches the message with which package sqlite reports a missed change.
 const missedEntry = "has missed entry"
@@ -12,8 +12,8 @@ var liveMutations = []mutation{
 		name:   "live-forgets-written-page",
 		breaks: "a live query notices every page that a commit writes",
 		file:   "fsm/sqlite/watch/history.go",
-		old:    "append(h.pages, written...)",
-		new:    "append(h.pages, written[:len(written)-1]...)",
+		old:    "append(h.written, numbers...)",
+		new:    "append(h.written, numbers[:len(numbers)-1]...)",
 		by:     test("e2e/live", "TestResults"), says: outdated,
 	},
 	{
@@ -29,7 +29,7 @@ var liveMutations = []mutation{
 		breaks: "a live query follows the pages that a vacuum moves",
 		file:   "fsm/sqlite/writer.go",
 		old:    "func (w *writer) commitChore() error {\n",
-		new:    "func (w *writer) commitChore() error {\n	journal := w.journal\n	w.journal = &watch.Journal{}\n	defer func() { w.journal = journal }()\n",
+		new:    "func (w *writer) commitChore() error {\n	written := w.written\n	w.written = watch.NewWrites(&watch.Journal{})\n	defer func() { w.written = written }()\n",
 		by:     check{pkg: "fsm/sqlite", name: "TestBasisNoticesEveryChange", args: "-basis-seeds 10"}, says: missedEntry,
 	},
 	{
