@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"runtime"
+	"strings"
 	"time"
 )
 
@@ -144,19 +147,49 @@ func (t *liveTrial) measure(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	firstRuns, err := t.countRuns(ctx)
+	if err != nil {
+		return "", err
+	}
 	beside, err := t.runPhase(ctx, *loadTime)
 	if err != nil {
 		return "", err
 	}
+	allRuns, err := t.countRuns(ctx)
+	if err != nil {
+		return "", err
+	}
+	runsPerWrite := (allRuns - firstRuns) / float64(writesIn(warmUp+*loadTime, t.load.writeRate))
 	kiBEach := func(bytes int) float64 { return float64(bytes-alone.idleBytes) / 1024 / float64(t.load.viewers) }
 	usual, slowed := alone.queries.percentile(50, latency), beside.queries.percentile(50, latency)
 	return fmt.Sprintf("%.1f p50-ms %.1f p99-ms %.0f results/s %.2f node-cores %.2f generator-cores"+
 		" %.3f alone-p50-ms %.3f query-p50-ms %.2f query-ratio %.2f query-p99-ms %.1f opened-KiB %.1f used-KiB"+
-		" %.3f alone-write-p50-ms %.3f write-p50-ms",
+		" %.3f alone-write-p50-ms %.3f write-p50-ms %.2f runs/write",
 		percentileOf(beside.delays, 50), percentileOf(beside.delays, 99), float64(beside.results)/loadTime.Seconds(),
 		beside.nodeCores, beside.generatorCores, usual, slowed, slowed/usual, beside.queries.percentile(99, latency),
 		kiBEach(openedBytes), kiBEach(beside.idleBytes),
-		alone.writes.percentile(50, latency), beside.writes.percentile(50, latency)), nil
+		alone.writes.percentile(50, latency), beside.writes.percentile(50, latency), runsPerWrite), nil
+}
+
+// countRuns returns how often the node has run live queries.
+func (t *liveTrial) countRuns(ctx context.Context) (runs float64, err error) {
+	r, err := http.NewRequestWithContext(ctx, "GET", t.target.url()+"/v1/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	if sender := t.target.sender; sender != (header{}) {
+		r.Header.Set(sender.name, sender.value)
+	}
+	_, err = transfer(overHTTP1(), r, func(body io.Reader) error {
+		metrics, err := io.ReadAll(body)
+		if err != nil {
+			return err
+		}
+		_, value, _ := strings.Cut(string(metrics), "\nkissvdb_sql_live_runs_total ")
+		_, err = fmt.Sscan(value, &runs)
+		return err
+	})
+	return runs, err
 }
 
 // open starts n subscriptions, and waits for their first results.

@@ -6,19 +6,48 @@ import (
 )
 
 const (
-	owners = 10_000
+	owners, rowsPerOwner = 10_000, 20
 	// ownerStride has no factor in common with owners, so consecutive writes go to distant owners and reach them all.
 	ownerStride = 7919
 )
 
-// These are the definitions of the table tasks, in which each owner follows their own rows.
+// A taskSchema defines the table tasks, and the query with which each owner follows their own rows.
+type taskSchema struct {
+	script string
+	id     string // the expression for the id of the row with the number value
+	query  string
+}
+
 const (
-	clusteredTasks = "CREATE TABLE tasks (owner INTEGER, id INTEGER, version INTEGER, title TEXT, " +
-		"PRIMARY KEY (owner, id)) WITHOUT ROWID"
-	plainTasks   = "CREATE TABLE tasks (owner INTEGER, id INTEGER PRIMARY KEY, version INTEGER, title TEXT)"
-	coveredTasks = plainTasks + "; CREATE INDEX by_owner ON tasks (owner, id, version, title)"
-	indexedTasks = plainTasks + "; CREATE INDEX by_owner ON tasks (owner)"
+	plainTasks  = "CREATE TABLE tasks (owner INTEGER, id INTEGER PRIMARY KEY, version INTEGER, title TEXT); "
+	byOwner     = "CREATE INDEX by_owner ON tasks (owner)"
+	newestTasks = "SELECT version, id, title FROM tasks WHERE owner = ? ORDER BY id DESC LIMIT 20"
 )
+
+func indexedTasks() taskSchema { return taskSchema{plainTasks + byOwner, "value", newestTasks} }
+
+func clusteredTasks() taskSchema {
+	const table = "CREATE TABLE tasks (owner INTEGER, id INTEGER, version INTEGER, title TEXT, PRIMARY KEY (owner, id)) WITHOUT ROWID"
+	return taskSchema{table, "value", newestTasks}
+}
+
+func tasksWithUUIDs() taskSchema {
+	const table = "CREATE TABLE tasks (owner TEXT, id TEXT PRIMARY KEY, version INTEGER, title TEXT); "
+	return taskSchema{table + byOwner, "lower(hex(randomblob(16)))", newestTasks}
+}
+
+func joinedTasks() taskSchema {
+	users := fmt.Sprintf("; CREATE TABLE users (id INTEGER PRIMARY KEY, subject TEXT UNIQUE, name TEXT); "+
+		"INSERT INTO users SELECT value, value, hex(randomblob(8)) FROM generate_series(0, %d)", owners-1)
+	const query = "SELECT version, tasks.id, title, name FROM users JOIN tasks ON owner = users.id WHERE subject = ? " +
+		"ORDER BY tasks.id DESC LIMIT 20"
+	return taskSchema{plainTasks + byOwner + users, "value", query}
+}
+
+func rangeOfTasks() taskSchema {
+	const query = "SELECT version, id, title FROM tasks WHERE owner = ? AND version BETWEEN 0 AND 1000 ORDER BY version DESC LIMIT 20"
+	return taskSchema{plainTasks + "CREATE INDEX by_version ON tasks (owner, version)", "value", query}
+}
 
 // These writes raise the version in the newest row of an owner. The first parameter is the owner.
 const (
@@ -30,8 +59,7 @@ const (
 
 // An ownerLoad describes a table of tasks and the writes to it.
 type ownerLoad struct {
-	schema string
-	rows   int // the rows of each owner
+	schema taskSchema
 	write  string
 	rate   int
 }
@@ -39,12 +67,13 @@ type ownerLoad struct {
 // measureOwners measures live queries of which each write changes only one. The last load is the opposite case.
 func measureOwners(ctx context.Context, dir string) error {
 	return runLiveTrials(ctx, dir, "Owners", []liveLoad{
-		ownerLoad{clusteredTasks, 20, updateTask, 20}.named("clustered-20-updates"),
-		ownerLoad{clusteredTasks, 20, insertTask, 20}.named("clustered-20-inserts"),
-		ownerLoad{clusteredTasks, 20, updateTask, 200}.named("clustered-200-updates"),
-		ownerLoad{clusteredTasks, 10, updateTask, 200}.named("dense-200-updates"),
-		ownerLoad{coveredTasks, 20, updateTask, 20}.named("covered-20-updates"),
-		ownerLoad{indexedTasks, 20, updateTask, 200}.named("indexed-200-updates"),
+		ownerLoad{indexedTasks(), updateTask, 20}.named("indexed-20-updates"),
+		ownerLoad{indexedTasks(), updateTask, 200}.named("indexed-200-updates"),
+		ownerLoad{indexedTasks(), insertTask, 200}.named("indexed-200-inserts"),
+		ownerLoad{tasksWithUUIDs(), updateTask, 200}.named("uuid-200-updates"),
+		ownerLoad{joinedTasks(), updateTask, 200}.named("joined-200-updates"),
+		ownerLoad{rangeOfTasks(), insertTask, 200}.named("range-200-inserts"),
+		ownerLoad{clusteredTasks(), updateTask, 200}.named("clustered-200-updates"),
 		{name: "one-join", viewers: owners, writeRate: liveWriteRate, queries: oneJoin},
 	})
 }
@@ -55,9 +84,9 @@ func (l ownerLoad) named(name string) liveLoad {
 
 // create adds the rows of all owners in turn, as if they had been written over time.
 func (l ownerLoad) create(n *node) (query func(owner int) string, err error) {
-	const script = `{"script":true,"sql":"%s; INSERT INTO tasks SELECT value %% %d, value, 0, hex(randomblob(20)) ` +
+	const script = `{"script":true,"sql":"%s; INSERT INTO tasks SELECT value %% %d, %s, 0, hex(randomblob(20)) ` +
 		`FROM generate_series(0, %d)"}`
-	return tasksOf, sendEach(n, post("/v1/sql/exec", script, l.schema, owners, owners*l.rows-1))
+	return l.queryOf, sendEach(n, post("/v1/sql/exec", script, l.schema.script, owners, l.schema.id, owners*rowsPerOwner-1))
 }
 
 func (l ownerLoad) writeAt(i int) liveWrite {
@@ -65,7 +94,6 @@ func (l ownerLoad) writeAt(i int) liveWrite {
 	return liveWrite{body: fmt.Sprintf(`{"sql":%q,"params":[%d]}`, l.write, owner), from: owner, until: owner + 1}
 }
 
-func tasksOf(owner int) string {
-	return fmt.Sprintf(`{"sql":"SELECT version, id, title FROM tasks WHERE owner = ? ORDER BY id DESC LIMIT 20",`+
-		`"params":[%d]}`, owner)
+func (l ownerLoad) queryOf(owner int) string {
+	return fmt.Sprintf(`{"sql":%q,"params":[%d]}`, l.schema.query, owner)
 }
