@@ -13,7 +13,6 @@ BEGIN
 END;
 
 -- The primary key allows one vote per user, and the foreign key allows only votes for a listed choice.
--- WITHOUT ROWID stores the votes in the order of their voters, so a vote reruns the statement "me" for few other users.
 CREATE TABLE votes (
   voter TEXT PRIMARY KEY,
   choice INTEGER NOT NULL REFERENCES choices
