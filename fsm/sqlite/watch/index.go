@@ -27,6 +27,8 @@ type block struct {
 	readers [buckets]uint64
 }
 
+func (x *index) isEmpty() bool { return len(x.free) == len(x.blocks)*blockSlots }
+
 func (x *index) add(w *Watch) {
 	if len(x.free) == 0 {
 		for i := range blockSlots {
@@ -50,7 +52,7 @@ func (x *index) remove(w *Watch) {
 		b.readers[bucket] &^= 1 << i
 	}
 	x.free = append(x.free, w.slot)
-	if len(x.free) == len(x.blocks)*blockSlots && len(x.blocks) > 1 {
+	if x.isEmpty() && len(x.blocks) > 1 {
 		*x = index{}
 	}
 }
@@ -60,7 +62,7 @@ func (x *index) affectedBy(c changes) (affected []*Watch) {
 	if c.unknown {
 		return x.all()
 	}
-	if len(c.written) == 0 || len(x.free) == len(x.blocks)*blockSlots {
+	if len(c.written) == 0 || x.isEmpty() {
 		return nil
 	}
 	writtenBuckets := bucketsOf(c.set.Iterate)

@@ -187,6 +187,9 @@ func (w *Watch) Notify(c chan<- struct{}) (stop func()) {
 	case w.check():
 		notify(c)
 	case len(w.waiters) == 0:
+		if j.index.isEmpty() {
+			j.dispatched = w.checked // The next dispatch need not search the commits that nobody has waited for.
+		}
 		w.waiters = map[chan<- struct{}]struct{}{c: {}}
 		j.index.add(w)
 	default:

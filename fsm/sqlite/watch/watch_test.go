@@ -81,7 +81,9 @@ func TestOnlyAWatchWithWaitersOutlivesTheHistory(t *testing.T) {
 func TestLateDispatchSparesNewerRuns(t *testing.T) {
 	for name, change := range map[string]func(*Journal){"commit": commit(5), "reset": (*Journal).Reset} {
 		var j Journal
-		change(&j) // Without a waiter, nothing is dispatched.
+		defer j.Watch(roaring.BitmapOf(6), nil, 0).Notify(make(chan struct{}, 1))()
+		j.scheduled.Store(true) // This keeps the change from starting a dispatch.
+		change(&j)
 		w := j.Watch(roaring.BitmapOf(5), nil, j.Version())
 		defer w.Notify(make(chan struct{}, 1))()
 		if j.dispatch(); w.Changed() {
