@@ -27,7 +27,7 @@ func callText(version int) string {
 func setTables() []string {
 	return []string{
 		"CREATE TABLE kissvdb_statements AS SELECT 'app' AS set_name, 'add' AS name, '' AS sql " +
-			"UNION ALL SELECT 'site', 'accounts', '" + selectAccounts + "' " +
+			"UNION ALL SELECT 'site', 'accounts', '" + lookUpAccounts + "' " +
 			fmt.Sprintf("UNION ALL SELECT 'app', 'may_read', CAST(x'%x' AS TEXT)", gateText),
 		"CREATE VIEW texts AS SELECT sql FROM kissvdb_statements",
 		"CREATE TRIGGER replaces INSTEAD OF INSERT ON texts BEGIN " +

@@ -35,6 +35,9 @@ var ledgerTables = []string{
 
 const selectAccounts = "SELECT balance, list, drawn FROM accounts ORDER BY id"
 
+// lookUpAccounts returns the same rows as selectAccounts. As a live query, it depends on the keys of these rows.
+const lookUpAccounts = "SELECT balance, list, drawn FROM accounts WHERE id IN (0, 1, 2, 3) ORDER BY id"
+
 // object is a JSON object.
 type object = map[string]any
 
