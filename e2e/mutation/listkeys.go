@@ -200,7 +200,7 @@ var keyMutations = []mutation{
 		file:   "fsm/sqlite/basiskeys.go",
 		old:    "u.Depth() > 0",
 		new:    "false",
-		by:     test("fsm/sqlite", "TestBasisAvoidsTheTrapsOfKeys"), says: missedEntry,
+		by:     test("fsm/sqlite", "TestBasisNoticesTruncationByAVirtualTable"), says: missedEntry,
 	},
 	{
 		name:   "keys-unlisted-table",

@@ -29,7 +29,7 @@ var liveMutations = []mutation{
 		breaks: "a live query follows the pages that a vacuum moves",
 		file:   "fsm/sqlite/writer.go",
 		old:    "func (w *writer) commitChore() error {\n",
-		new:    "func (w *writer) commitChore() error {\n	written := w.written\n	w.written = watch.NewWrites(&watch.Journal{})\n	defer func() { w.written = written }()\n",
+		new:    "func (w *writer) commitChore() error {\n	written := w.written\n	written.Pages.Clear()\n	w.written = watch.NewWrites(&watch.Journal{})\n	defer func() { w.written = written }()\n",
 		by:     check{pkg: "fsm/sqlite", name: "TestBasisNoticesEveryChange", args: "-basis-seeds 10"}, says: missedEntry,
 	},
 	{

@@ -93,7 +93,8 @@ var keyTraps = []keyTrap{
 	{"a real number", indexedTable, "SELECT * FROM t WHERE a = 1.0", "INSERT INTO t VALUES (1, 1, 1)"},
 	{"a negative zero", indexedTable, "SELECT * FROM t WHERE a = -0.0", "INSERT INTO t VALUES (1, 0, 1)"},
 	{"a row id with an exponent", indexedTable, "SELECT * FROM t WHERE id = '1.01e2'", "INSERT INTO t VALUES (101, 0, 1)"},
-	{"zeroblob", indexedTable, "SELECT * FROM t WHERE a = zeroblob(2)", "INSERT INTO t VALUES (1, x'0000', 1)"},
+	{"zeroblob", indexedTable, "SELECT t.* FROM generate_series(2, 2) CROSS JOIN t ON a = zeroblob(value)",
+		"INSERT INTO t VALUES (1, x'0000', 1)"},
 	{"NOCASE", "CREATE TABLE t(a COLLATE NOCASE UNIQUE)", "SELECT * FROM t WHERE a = 'x'", "INSERT INTO t VALUES ('X')"},
 	{"NOCASE after a NUL", "CREATE TABLE t(a COLLATE NOCASE UNIQUE)",
 		"SELECT * FROM t WHERE a = char(120, 0, 97)", "INSERT INTO t VALUES (char(120, 0, 98))"},
@@ -120,10 +121,6 @@ var keyTraps = []keyTrap{
 	{"a virtual table", "CREATE VIRTUAL TABLE f USING fts5(x)", "SELECT * FROM f('a')", "INSERT INTO f VALUES ('a')"},
 	{"a shadow table", "CREATE VIRTUAL TABLE r USING rtree(id, a, b); INSERT INTO r VALUES (1, 1, 1)",
 		"SELECT * FROM r_rowid WHERE rowid = 1", "DELETE FROM r WHERE id = 1"},
-	{"truncation by a cascade from a shadow table", `CREATE VIRTUAL TABLE r USING rtree(id, a, b); INSERT INTO r VALUES (1, 1, 1);
-		CREATE TABLE child(id REFERENCES r_rowid ON DELETE CASCADE); INSERT INTO child VALUES (1); ` + indexedTable +
-		"INSERT INTO t VALUES (1, 1, 1); CREATE TRIGGER g AFTER DELETE ON child BEGIN DELETE FROM t; END",
-		"SELECT * FROM t WHERE a = 1", "DELETE FROM r"},
 }
 
 func TestBasisAvoidsTheTrapsOfKeys(t *testing.T) {
@@ -170,19 +167,35 @@ func TestBasisOfTheFirstQueryOfATable(t *testing.T) {
 	}
 }
 
-// TestBasisOfAnOldSchemaLeavesTheCatalogAlone lets a query describe a table after an index has been added to it.
+// TestBasisOfAnOldSchemaLeavesTheCatalogAlone lets a query use an index whose root page belongs to another index by now.
 func TestBasisOfAnOldSchemaLeavesTheCatalogAlone(t *testing.T) {
 	t.Parallel()
 	w := openTwin(t, t.TempDir()+"/db", false)
-	w.entry(1, "CREATE TABLE t(id INTEGER PRIMARY KEY, a)")
+	w.entry(1, "CREATE TABLE t(a, b); CREATE INDEX i ON t(b)")
 	old := w.begunReader()
 	defer old.Close()
-	w.entry(2, "CREATE INDEX i ON t(a)")
-	basis := w.observe("SELECT * FROM t WHERE a = 1")
-	_, _, err := old.Observe(t.Context(), &record.SQLStatement{SQL: []byte("SELECT * FROM t WHERE id = 1")})
+	w.entry(2, "DROP INDEX i; CREATE INDEX i ON t(a)")
+	_, _, err := old.Observe(t.Context(), &record.SQLStatement{SQL: []byte("SELECT * FROM t WHERE b = 1")})
 	w.must(err)
-	if w.entry(3, "INSERT INTO t VALUES (5, 1)"); !basis.Changed() {
+	basis := w.observe("SELECT * FROM t WHERE a = 1")
+	if w.entry(3, "INSERT INTO t VALUES (1, 5)"); !basis.Changed() {
 		t.Error("the query has missed entry 3")
+	}
+}
+
+// TestBasisNoticesTruncationByAVirtualTable lets a query of a transaction connect an R*Tree, which then compiles its writes
+// without the preupdate hook.
+func TestBasisNoticesTruncationByAVirtualTable(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	w.entry(1, indexedTable+`INSERT INTO t VALUES (1, 1, 1);
+		CREATE VIRTUAL TABLE r USING rtree(id, a, b); INSERT INTO r VALUES (1, 1, 1);
+		CREATE TABLE child(id REFERENCES r_rowid ON DELETE CASCADE); INSERT INTO child VALUES (1);
+		CREATE TRIGGER g AFTER DELETE ON child BEGIN DELETE FROM t; END`)
+	basis := w.observe("SELECT * FROM t WHERE a = 1")
+	w.must(w.w.c.db.Exec("SELECT * FROM r"))
+	if w.entry(2, "DELETE FROM r WHERE id = 1"); !basis.Changed() {
+		t.Error("the query has missed entry 2")
 	}
 }
 
