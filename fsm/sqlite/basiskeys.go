@@ -106,11 +106,19 @@ func (c *conn) storedColumns(table string) (map[int]watch.Column, error) {
 	columns := map[int]watch.Column{}
 	err := c.queryEach("PRAGMA main.table_xinfo("+sqlite3.QuoteIdentifier(table)+")", func(row *sqlite3.Stmt) error {
 		if position := row.ColumnInt(0); row.ColumnInt(6) != virtual {
-			columns[position] = watch.Column{Position: position, HasDefault: row.ColumnType(4) != sqlite3.NULL}
+			columns[position] = watch.Column{Position: position, DefaultSize: defaultSize(row.ColumnText(4))}
 		}
 		return nil
 	})
 	return columns, err
+}
+
+// defaultSize returns watch.Column.DefaultSize for the text of a default. Some ORMs spell out DEFAULT NULL for every column.
+func defaultSize(text string) int {
+	if strings.EqualFold(text, "NULL") {
+		return 0
+	}
+	return len(text)
 }
 
 // leadingColumns returns watch.Tree.Columns for an index or a WITHOUT ROWID table.

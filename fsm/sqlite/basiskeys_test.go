@@ -11,7 +11,7 @@ import (
 // ordinarySchema has the tables that an ORM writes. Each fits into one page, so that only keys tell its rows apart.
 const ordinarySchema = `
 	CREATE TABLE users(id TEXT PRIMARY KEY, name TEXT COLLATE NOCASE UNIQUE);
-	CREATE TABLE tasks(id INTEGER PRIMARY KEY AUTOINCREMENT, owner TEXT REFERENCES users, helper TEXT, due, title);
+	CREATE TABLE tasks(id INTEGER PRIMARY KEY AUTOINCREMENT, owner TEXT REFERENCES users, helper TEXT DEFAULT NULL, due, title);
 	CREATE INDEX by_owner ON tasks(owner, due);
 	CREATE INDEX by_helper ON tasks(helper);
 	CREATE TABLE tags(task, tag, color, PRIMARY KEY (task, tag)) WITHOUT ROWID;
@@ -27,8 +27,9 @@ func TestBasisIgnoresTheKeysOfOthers(t *testing.T) {
 	const writes = `UPDATE users SET name = name || ' ' WHERE id = '%[1]s';
 		UPDATE tags SET color = color || 'x' WHERE task IN (SELECT id FROM tasks WHERE owner = '%[1]s');
 		UPDATE tasks SET title = title || 'x' WHERE owner = '%[1]s';
-		INSERT INTO tasks(owner, helper, due) VALUES ('%[1]s', '%[1]s', 5)`
-	for _, analyze := range []string{"", "; ANALYZE; UPDATE sqlite_stat1 SET stat = '9999 2 1'; DELETE FROM sqlite_stat4"} {
+		INSERT INTO tasks(owner, helper, due) VALUES ('%[1]s', '%[1]s', 5), ('%[1]s', NULL, 5)`
+	const estimate = "; ANALYZE; DELETE FROM sqlite_stat4; UPDATE sqlite_stat1 SET stat = iif(tbl = 'users', '9999 1', '%s')"
+	for _, analyze := range []string{"", fmt.Sprintf(estimate, "9999 2 1"), fmt.Sprintf(estimate, "999999 200 50")} {
 		for sql := range strings.Lines(`SELECT * FROM tasks WHERE id = 1
 			SELECT * FROM tasks WHERE id = '1'
 			SELECT * FROM tasks WHERE id IN (1, 77)
@@ -44,6 +45,12 @@ func TestBasisIgnoresTheKeysOfOthers(t *testing.T) {
 			SELECT * FROM tasks WHERE owner = 'ann' OR helper = 'ann'
 			SELECT * FROM tasks WHERE owner IN (SELECT value FROM json_each('["ann", "eve"]'))
 			SELECT count(*), min(due), (SELECT max(due) FROM tasks WHERE owner = 'ann') FROM tasks WHERE owner = 'ann'
+			SELECT min(due) FROM tasks WHERE owner = 'ann'
+			SELECT DISTINCT due FROM tasks WHERE owner = 'ann'
+			SELECT * FROM tasks WHERE owner = 'ann' ORDER BY due NULLS LAST
+			SELECT * FROM tasks WHERE owner = 'ann' ORDER BY due DESC NULLS FIRST LIMIT 1
+			SELECT * FROM tasks WHERE owner = 'ann' AND due < (SELECT name FROM users WHERE id = 'ann')
+			SELECT * FROM tags JOIN tasks ON task = tasks.id JOIN users ON owner = users.id WHERE tag = 'a'
 			SELECT * FROM users WHERE name = 'ANN'
 			SELECT * FROM users JOIN tasks ON owner = users.id WHERE users.id = 'ann'
 			SELECT * FROM tasks LEFT JOIN tags ON task = +id WHERE owner = 'ann'
@@ -86,6 +93,12 @@ var keyTraps = []keyTrap{
 		"SELECT * FROM t WHERE (a, b) >= (1, 1) AND (a, b) <= (3, 3)", "INSERT INTO t VALUES (1, 2, 2)"},
 	{"a range without an end", indexedTable, "SELECT * FROM t WHERE a > 1", "INSERT INTO t VALUES (1, 2, 2)"},
 	{"a range of row ids", indexedTable, "SELECT * FROM t WHERE id > 1", "INSERT INTO t VALUES (2, 2, 2)"},
+	{"a range that sorts NULL last", indexedTable + "INSERT INTO t VALUES (1, 1, 5)",
+		"SELECT min(b) FROM t WHERE a = 1", "INSERT INTO t VALUES (2, 1, 2)"},
+	{"DISTINCT that skips equal entries", indexedTable + "INSERT INTO t VALUES (1, 1, 1); ANALYZE; DELETE FROM sqlite_stat4; " +
+		"UPDATE sqlite_stat1 SET stat = '999999 200 50'", "SELECT DISTINCT b FROM t WHERE a = 1", "INSERT INTO t VALUES (2, 1, 2)"},
+	{"a join that ends at an empty table", indexedTable + "INSERT INTO t VALUES (1, 1, 1); CREATE TABLE u(id INTEGER PRIMARY KEY, x)",
+		"SELECT * FROM t CROSS JOIN t s ON s.id = t.a CROSS JOIN u ON u.id = s.b WHERE t.a = 1", "INSERT INTO u VALUES (1, 1)"},
 	{"count", indexedTable, "SELECT count(*) FROM t", "INSERT INTO t VALUES (2, 2, 2)"},
 	{"the last row", indexedTable, "SELECT max(id) FROM t", "INSERT INTO t VALUES (2, 2, 2)"},
 	{"the second index of an OR", indexedTable + "CREATE INDEX j ON t(b)",
@@ -136,6 +149,40 @@ func TestBasisAvoidsTheTrapsOfKeys(t *testing.T) {
 		if !basis.Changed() {
 			t.Errorf("%s: the query has missed entry 2", trap.name)
 		}
+	}
+}
+
+// TestCommitLimitsTheDefaultsThatItReads deletes rows that are older than a column. The preupdate hook evaluates the default
+// of that column for each of them, which would delay apply by seconds if the default did not count as a part of the row.
+func TestCommitLimitsTheDefaultsThatItReads(t *testing.T) {
+	t.Parallel()
+	for length, isTooLong := range map[int]bool{10: false, 100_000: true} {
+		w := openTwin(t, "", false)
+		w.entry(1, "CREATE TABLE t(id INTEGER PRIMARY KEY); INSERT INTO t SELECT value FROM generate_series(0, 50); "+
+			"ALTER TABLE t ADD c INTEGER DEFAULT '"+strings.Repeat("0", length)+"'; CREATE INDEX i ON t(c) WHERE id < 0")
+		basis := w.observe("SELECT id FROM t WHERE id = 0")
+		if w.entry(2, "DELETE FROM t WHERE id > 0"); basis.Changed() != isTooLong {
+			t.Errorf("with a default of %d bytes, Changed is %v", length, !isTooLong)
+		}
+	}
+}
+
+// TestBasisOfAStatementThatStartsTwice runs a cached statement that finds its schema outdated after it has started. SQLite
+// then compiles it again, and does not report the start of the second program.
+func TestBasisOfAStatementThatStartsTwice(t *testing.T) {
+	t.Parallel()
+	const query = "SELECT * FROM t WHERE a = 1"
+	w := openTwin(t, t.TempDir()+"/db", false)
+	w.entry(1, indexedTable)
+	w.observe(query)
+	w.entry(2, "CREATE TABLE u(a)")
+	r := w.begunReader()
+	r.schemaDue = false
+	_, basis, err := r.Observe(t.Context(), &record.SQLStatement{SQL: []byte(query)})
+	r.Close()
+	w.must(err)
+	if w.entry(3, "INSERT INTO t VALUES (1, 1, 1)"); !basis.Changed() {
+		t.Error("the query has missed entry 3")
 	}
 }
 

@@ -23,7 +23,7 @@ var keyRules = map[string]string{
 	"key":     "id | a, id | b DESC, a, id | a COLLATE NOCASE, id",
 	"storage": "VIRTUAL | STORED",
 	"type":    " | INTEGER | TEXT | REAL | NUMERIC | TEXT COLLATE NOCASE | COLLATE RTRIM | COLLATE UINT",
-	"default": " | DEFAULT 1 | DEFAULT '2' | DEFAULT -1.0",
+	"default": " | DEFAULT 1 | DEFAULT '2' | DEFAULT -1.0 | DEFAULT NULL",
 	"index": "(a) | (a, b) | (a, b DESC, c) | (b DESC, a) | (c, a) | (g, b) | (a, b + 1) | (a + 1, b) | (a COLLATE NOCASE, b) | " +
 		"(a, b) WHERE c = 1 | (a, b, c, g, id)",
 	"trigger": "SELECT 1 | CREATE TRIGGER w AFTER UPDATE ON t BEGIN DELETE FROM u WHERE a = new.a; END | " +
@@ -54,6 +54,7 @@ var keyRules = map[string]string{
 		"SELECT a, b FROM {table} WHERE {where} {order} | SELECT {aggregate} FROM {table} WHERE {where} | " +
 		"SELECT DISTINCT b FROM {table} WHERE {where} | SELECT b, count(*) FROM {table} WHERE {where} GROUP BY b | " +
 		"SELECT * FROM (SELECT * FROM {table} WHERE {where}) x {join} {table} y ON {on} | " +
+		"SELECT * FROM (SELECT * FROM {table} WHERE {where}) x {join} {table} y ON {on} {join} {table} z ON z.{column} = y.b | " +
 		"SELECT id, EXISTS (SELECT 1 FROM {table} y WHERE {on}) FROM {table} x WHERE {where} | " +
 		"SELECT id FROM {table} x WHERE ({where}) AND EXISTS (SELECT 1 FROM {table} y WHERE {on}) | " +
 		"SELECT {value} IN (SELECT {column} FROM {table}) | SELECT 1 WHERE {value} IN (SELECT {column} FROM {table}) | " +
@@ -98,6 +99,15 @@ func TestKeysNoticeEveryChange(t *testing.T) {
 	}
 }
 
+// ordinaryRows runs a query without breakpoints.
+func (w *twin) ordinaryRows(sql string) string {
+	r := w.begunReader()
+	defer r.Close()
+	res, err := r.Query(w.t.Context(), &Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}})
+	w.must(err)
+	return fmt.Sprint(res.Rows)
+}
+
 func followRandomKeys(t *testing.T, seed uint64, counts *followCounts) {
 	const entries, queryCount = 60, 80
 	rng := rand.New(rand.NewPCG(seed, 2))
@@ -112,7 +122,11 @@ func followRandomKeys(t *testing.T, seed uint64, counts *followCounts) {
 	}
 	var queries []*followedQuery
 	for range queryCount {
-		queries = append(queries, w.follow(expandKeyRule(rng, "query")))
+		q := w.follow(expandKeyRule(rng, "query"))
+		if rows := w.ordinaryRows(q.sql); rows != q.rows {
+			t.Fatalf("seed %d: %s returns %s, but %s as a live query\n%s", seed, q.sql, rows, q.rows, schema)
+		}
+		queries = append(queries, q)
 	}
 	for range entries {
 		index++

@@ -6,6 +6,9 @@ type opcode uint8
 
 const (
 	opGoto          opcode = 9
+	opOnce          opcode = 15
+	opIf            opcode = 16
+	opIfNot         opcode = 17
 	opSeekLT        opcode = 21
 	opSeekLE        opcode = 22
 	opSeekGE        opcode = 23
@@ -29,6 +32,8 @@ const (
 	opIdxGE         opcode = 45
 	opIFindKey      opcode = 46
 	opIsNull        opcode = 51
+	opDecrJumpZero  opcode = 62
+	opReturn        opcode = 68
 	opColumn        opcode = 95
 	opAffinity      opcode = 97
 	opCount         opcode = 99
@@ -64,6 +69,8 @@ const (
 	roleStep
 	// roleEntry reads the entry at which the cursor stands.
 	roleEntry
+	// roleShortcut leaves a join if the tree is empty. Otherwise the join has the rows that it would have without the test.
+	roleShortcut
 	// roleScan has an outcome that any entry of the tree can affect.
 	roleScan
 )
@@ -84,7 +91,9 @@ func (op opcode) role() role {
 		return roleStep
 	case opColumn, opRowid, opIdxRowid, opRowData, opDeferredSeek:
 		return roleEntry
-	case opRewind, opSort, opLast, opSeekEnd, opCount, opIfEmpty, opIfSizeBetween, opIFindKey:
+	case opIfEmpty:
+		return roleShortcut
+	case opRewind, opSort, opLast, opSeekEnd, opCount, opIfSizeBetween, opIFindKey:
 		return roleScan
 	default:
 		return roleNone

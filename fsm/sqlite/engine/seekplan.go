@@ -23,7 +23,8 @@ type plannedCursor struct {
 	scans bool
 }
 
-// A plannedSeek is an instruction that leads its cursor only to entries which begin with a key.
+// A plannedSeek is an instruction that leads its cursor only to entries which begin with a key, or a shortcut, which has
+// no key.
 type plannedSeek struct {
 	address uint32 // the index of the instruction in the program
 	cursor  uint32
@@ -31,6 +32,9 @@ type plannedSeek struct {
 	first, values uint32
 	byRowID       bool
 }
+
+// A check is the place at which a program tests whether a cursor is still within the key of its seek.
+type check struct{ address, cursor uint32 }
 
 // planSeeks analyzes the program of a query. It returns false if the program may read trees that the plan omits.
 func planSeeks(program []instruction) (plan seekPlan, ok bool) {
@@ -43,7 +47,7 @@ func planSeeks(program []instruction) (plan seekPlan, ok bool) {
 		}
 		plan.cursors = append(plan.cursors, plannedCursor{number: in.p1, root: in.p2})
 	}
-	var bounds []uint32 // the addresses of the bounds that keep their cursors within the key of a seek
+	checks := map[check]bool{}
 	for i, in := range program {
 		if in.op.role() == roleNone || !plan.opens(in.p1) {
 			continue
@@ -57,14 +61,19 @@ func planSeeks(program []instruction) (plan seekPlan, ok bool) {
 			seek.values = in.p4
 			plan.add(seek)
 		case roleRange:
+			if next := program[i+1]; next.op == opGoto && checks[check{address: next.p2, cursor: in.p1}] {
+				continue // DISTINCT uses this seek as a step over equal entries.
+			}
 			distance, values := boundOf(program[i:])
-			bounds = append(bounds, seek.address+distance)
+			checks[check{address: seek.address + distance, cursor: in.p1}] = true
 			seek.values = values
 			plan.add(seek)
 		case roleStep:
-			if !slices.Contains(bounds, in.p2) || program[in.p2].p1 != in.p1 {
+			if !checks[check{address: in.p2, cursor: in.p1}] {
 				plan.markScan(in.p1)
 			}
+		case roleShortcut:
+			plan.seeks = append(plan.seeks, seek)
 		case roleScan:
 			plan.markScan(in.p1)
 		default:
@@ -106,6 +115,9 @@ func (p *seekPlan) markScan(cursor uint32) {
 // SQLite keeps the start and the bound in the same registers, and overwrites those that differ after the seek. For
 // "owner = ? AND due BETWEEN ? AND ?", it writes the second of two registers, so the first is shared.
 func boundOf(code []instruction) (distance, shared uint32) {
+	if distance, shared = boundOfTwoPasses(code); shared > 0 {
+		return distance, shared
+	}
 	seek := code[0]
 	for i := 1; i < min(len(code), maxBoundDistance); i++ {
 		next := code[i]
@@ -118,6 +130,24 @@ func boundOf(code []instruction) (distance, shared uint32) {
 		return uint32(i), min(seek.p4, unchangedRegisters(code[1:i], next.p3, next.p4))
 	}
 	return 0, 0
+}
+
+// boundOfTwoPasses is like boundOf for a loop that visits the entries with NULL in a pass of their own, as min() and
+// NULLS LAST do. The loop has a seek and a bound for each pass, and code may begin at either seek:
+//
+//	(seek) Goto (seek) IfNot (bound) If (bound)
+func boundOfTwoPasses(code []instruction) (distance, shared uint32) {
+	seek := code[0]
+	resembles := func(in instruction, r role) bool { return in.op.role() == r && in.p1 == seek.p1 && in.p3 == seek.p3 }
+	distance = 1
+	if len(code) > 2 && code[1].op == opGoto && resembles(code[2], roleRange) {
+		distance = 3
+	}
+	c := code[distance:]
+	if len(c) < 4 || c[0].op != opIfNot || !resembles(c[1], roleBound) || c[2].op != opIf || !resembles(c[3], roleBound) {
+		return 0, 0
+	}
+	return distance, min(seek.p4, c[1].p4, c[3].p4)
 }
 
 // unchangedRegisters returns how many of n registers, beginning with register first, precede the first register that
@@ -141,8 +171,8 @@ func unchangedRegisters(code []instruction, first, n uint32) uint32 {
 // elements are 0, which is not the number of a register.
 func (in instruction) mayWrite() [2]uint32 {
 	switch in.op {
-	case opAffinity, opIsNull: // The operand p2 is a count or an address.
-		return [2]uint32{}
+	case opAffinity, opIsNull, opGoto, opOnce, opIf, opIfNot, opDecrJumpZero, opReturn, opOpenRead, opDeferredSeek:
+		return [2]uint32{} // The operands are counts, addresses, flags, pages and cursors.
 	case opColumn: // The operand p2 is the number of a column.
 		return [2]uint32{in.p3}
 	default:

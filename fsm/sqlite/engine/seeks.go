@@ -17,7 +17,8 @@ import (
 //	Goto seek+2    A successful seek for an equality skips the instruction that follows it.
 //
 // All other instructions keep their addresses. A SeekScan reads the operands of the seek that follows it, and can skip
-// that seek, so the detour begins at the SeekScan and holds both instructions.
+// that seek, so the detour begins at the SeekScan and holds both instructions. An IfEmpty jumps to its detour only if its
+// tree is empty, and then counts as a scan.
 
 const (
 	// MaxKeyValues is how many leading values of a key RecordSeeks reports.
@@ -61,7 +62,8 @@ func (h *Host) RecordSeeks(program Program, report SeekFunc, run func()) (comple
 	run()
 	h.env.Xsqlite3_trace_go(h.db, 0)
 	h.clearBreakpoints()
-	complete = h.seeks.complete
+	// If a program finds its schema outdated, SQLite replaces it, and runs the replacement without calling atTrace.
+	complete = h.seeks.complete && !h.isReplaced()
 	h.seeks = seekRecorder{}
 	return complete
 }
@@ -140,7 +142,12 @@ func (h *Host) divert(address, length, detour uint32) {
 	for skipped := range uint32(2) {
 		h.putInstruction(detour+(1+length+skipped)*instructionSize, instruction{op: opGoto, p2: address + length + skipped})
 	}
-	h.putInstruction(original, instruction{op: opGoto, p2: target})
+	jump := instruction{op: opGoto}
+	if in := h.instructionAt(original); in.op.role() == roleShortcut {
+		jump = in
+	}
+	jump.p2 = target
+	h.putInstruction(original, jump)
 }
 
 // atBreakpoint reports the key of seek i.
@@ -187,13 +194,16 @@ func (h *Host) clearBreakpoint(i uint32) {
 	h.copyInstructions(r.code+r.plan.seeks[i].address*instructionSize, r.detours+i*detourSize+instructionSize, 1)
 }
 
+// isReplaced reports whether SQLite has compiled the program again since setBreakpoints.
+func (h *Host) isReplaced() bool { return h.seeks.code != h.get32(h.seeks.program.field(programCode)) }
+
 // clearBreakpoints restores the program, unless SQLite has replaced it, and frees the detours.
 func (h *Host) clearBreakpoints() {
 	r := &h.seeks
 	if r.allocation == 0 {
 		return
 	}
-	if r.code == h.get32(r.program.field(programCode)) {
+	if !h.isReplaced() {
 		for i := range r.plan.seeks {
 			h.clearBreakpoint(uint32(i))
 		}

@@ -29,8 +29,9 @@ type Tree struct {
 
 // A Column is a column of a table.
 type Column struct {
-	Position   int // the index in the table, or RowID
-	HasDefault bool
+	Position int // the index in the table, or RowID
+	// DefaultSize is the length of the SQL text of the column's default, or 0 if the default is NULL.
+	DefaultSize int
 }
 
 // Tree returns the tree with the given root page. If t has no such tree, the result has no columns.

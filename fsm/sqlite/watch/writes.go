@@ -68,6 +68,7 @@ func (w *Writes) AddRow(table string, row Row) {
 	for _, tree := range described.Trees {
 		key := TreeKey(tree.Root)
 		for _, column := range tree.Columns {
+			w.rowBytes += column.DefaultSize // SQLite evaluates the default for each row that is older than the column.
 			v, ok := row.valueOf(column)
 			if !ok {
 				w.AddUnknownRows(table)
@@ -86,7 +87,7 @@ func (r Row) valueOf(c Column) (v record.SQLValue, ok bool) {
 	v, ok = r.Value(c.Position)
 	// A row that is older than a column has no value for it. When INSERT ... SELECT copies such a row, SQLite reports NULL
 	// although the index gets the default.
-	return v, ok && (v.Type != record.SQLNull || !c.HasDefault)
+	return v, ok && (v.Type != record.SQLNull || c.DefaultSize == 0)
 }
 
 // AddUnknownRows records that any rows of a table may change.
