@@ -23,7 +23,7 @@ func (r *Reader) keysOf(seeks *watch.Seeks) ([]watch.Key, error) {
 		}
 		var table *watch.Table
 		err := r.dropOnFailure(func() (err error) {
-			table, err = r.c.describeTable(root)
+			table, err = r.c.describeTable(catalog, root)
 			return err
 		})
 		if err != nil {
@@ -35,11 +35,12 @@ func (r *Reader) keysOf(seeks *watch.Seeks) ([]watch.Key, error) {
 }
 
 // describeTable describes the table that has a tree with the given root page.
-func (c *conn) describeTable(root uint32) (*watch.Table, error) {
-	name, roots, err := c.treesBeside(root)
+func (c *conn) describeTable(catalog *watch.Catalog, root uint32) (*watch.Table, error) {
+	roots, err := catalog.RootsBeside(root, c.readOutline)
 	if err != nil {
 		return nil, err
 	}
+	name := roots.Table
 	table := &watch.Table{Name: name}
 	if table.Internal, err = c.isInternal(name); table.Internal || err != nil {
 		table.Trees = []watch.Tree{{Root: root}}
@@ -53,7 +54,7 @@ func (c *conn) describeTable(root uint32) (*watch.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	for tree, root := range roots {
+	for root, tree := range roots.Trees {
 		columns := []watch.Column{{Position: watch.RowID}}
 		if tree != name || withoutRowID {
 			if columns, err = c.leadingColumns(tree, stored); err != nil {
@@ -65,20 +66,24 @@ func (c *conn) describeTable(root uint32) (*watch.Table, error) {
 	return table, nil
 }
 
-// treesBeside returns the name of the table that has a tree with the given root page, and the root pages of that table
-// and its indexes by name. The name is empty for the schema table.
-func (c *conn) treesBeside(root uint32) (table string, roots map[string]uint32, err error) {
-	query := "SELECT type, name, rootpage FROM main.sqlite_schema WHERE rootpage > 0 AND tbl_name COLLATE NOCASE = " +
-		"(SELECT tbl_name FROM main.sqlite_schema WHERE rootpage = " + sqlite3.Quote(int64(root)) + ")"
-	roots = map[string]uint32{}
-	err = c.queryEach(query, func(row *sqlite3.Stmt) error {
-		if row.ColumnText(0) == "table" {
-			table = row.ColumnText(1)
+// readOutline lists the trees of the schema.
+func (c *conn) readOutline() (watch.Outline, error) {
+	const query = "SELECT type, name, lower(tbl_name), rootpage FROM main.sqlite_schema WHERE rootpage > 0"
+	outline, byTable := watch.Outline{}, map[string]*watch.Roots{}
+	err := c.queryEach(query, func(row *sqlite3.Stmt) error {
+		name, table, root := row.ColumnText(1), row.ColumnText(2), uint32(row.ColumnInt64(3))
+		roots := byTable[table]
+		if roots == nil {
+			roots = &watch.Roots{Trees: map[uint32]string{}}
+			byTable[table] = roots
 		}
-		roots[row.ColumnText(1)] = uint32(row.ColumnInt64(2))
+		if row.ColumnText(0) == "table" {
+			roots.Table = name
+		}
+		roots.Trees[root], outline[root] = name, roots
 		return nil
 	})
-	return table, roots, err
+	return outline, err
 }
 
 // isInternal reports whether a table belongs to SQLite, or may be a shadow table. The preupdate hook misses some

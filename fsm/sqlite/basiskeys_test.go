@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/watch"
 )
 
 // ordinarySchema has the tables that an ORM writes. Each fits into one page, so that only keys tell its rows apart.
@@ -164,6 +165,47 @@ func TestCommitLimitsTheDefaultsThatItReads(t *testing.T) {
 		if w.entry(2, "DELETE FROM t WHERE id > 0"); basis.Changed() != isTooLong {
 			t.Errorf("with a default of %d bytes, Changed is %v", length, !isTooLong)
 		}
+	}
+}
+
+// TestBasisIgnoresARehearsal checks that the leader does not count a write twice against the limits of a commit.
+func TestBasisIgnoresARehearsal(t *testing.T) {
+	t.Parallel()
+	const write = "DELETE FROM t WHERE id = 1"
+	w := openTwin(t, "", false)
+	w.entry(1, "CREATE TABLE t(id INTEGER PRIMARY KEY, a); INSERT INTO t VALUES (1, zeroblob(1500000))")
+	basis := w.observe("SELECT * FROM t WHERE id = 2")
+	rehearsal, err := w.Rehearse(0)
+	w.must(err)
+	encoded := record.Encode(record.NewSQLExec(record.SQLStatement{SQL: []byte(write)}))
+	rehearsal.Run(&Request{Records: [][]byte{encoded}, Format: record.Format})
+	w.must(rehearsal.End())
+	if w.entry(2, write); !basis.RestsOnKeys() {
+		t.Error("another row has changed the basis")
+	}
+}
+
+// TestTablesAreDescribedWithOneScanOfTheSchema covers a schema with a table for each user. A scan for each table would take
+// quadratic time after every change of the schema.
+func TestTablesAreDescribedWithOneScanOfTheSchema(t *testing.T) {
+	t.Parallel()
+	w := openTwin(t, "", false)
+	var schema []string
+	for i := range 200 {
+		schema = append(schema, fmt.Sprintf("CREATE TABLE t%d(a UNIQUE)", i))
+	}
+	w.entry(1, strings.Join(schema, "; "))
+	w.observe("SELECT * FROM t1 WHERE a = 1")
+	r := w.begunReader()
+	defer r.Close()
+	res, err := r.Query(t.Context(), &Query{SQLStatement: record.SQLStatement{SQL: []byte("SELECT max(rootpage) FROM sqlite_schema")}})
+	w.must(err)
+	var seeks watch.Seeks
+	seeks.Add(uint32(res.Rows[0][0].Int), nil)
+	var keys []watch.Key
+	reads := r.c.host.RecordReads(func() { keys, err = r.keysOf(&seeks) })
+	if w.must(err); keys == nil || reads.Pages.GetCardinality() > 1 {
+		t.Errorf("the keys are %v, and the pages %v have been read", keys, reads.Pages)
 	}
 }
 

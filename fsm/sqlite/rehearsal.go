@@ -115,6 +115,7 @@ func (h *Rehearsal) run(r *Request, q *quota) (record.Verdict, error) {
 func (h *Rehearsal) End() error {
 	w := h.s.w
 	w.forgetOperations()
+	defer w.written.ForgetRows() // Apply reports them again.
 	if h.lost || w.c.host.IOErr != nil {
 		return h.s.fatal(w.reconnect())
 	}

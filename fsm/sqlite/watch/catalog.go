@@ -1,8 +1,10 @@
 package watch
 
 import (
+	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
@@ -42,12 +44,36 @@ func (t *Table) Tree(root uint32) Tree {
 	return Tree{Root: root}
 }
 
+// An Outline has an element for the root page of each tree that the schema table lists. It is immutable.
+type Outline map[uint32]*Roots
+
+// Roots has the names of a table and of its trees.
+type Roots struct {
+	Table string
+	Trees map[uint32]string // keyed by the root page
+}
+
 // A Catalog has the tables of one schema that live queries have read. The queries add the tables, so that commits need no
 // SQL of their own, and compute no keys for other tables. It is safe for concurrent use.
 type Catalog struct {
+	outline atomic.Pointer[Outline]
+
 	mu     sync.RWMutex
 	byRoot map[uint32]*Table
 	byName map[string]*Table // keyed by the lowercase name
+}
+
+// RootsBeside returns the Roots that include the given root page. They are empty for the schema table. It calls read unless
+// an earlier call has done so, because a scan of the schema for each table would take quadratic time.
+func (c *Catalog) RootsBeside(root uint32, read func() (Outline, error)) (*Roots, error) {
+	if c.outline.Load() == nil {
+		outline, err := read()
+		if err != nil {
+			return nil, err
+		}
+		c.outline.Store(&outline)
+	}
+	return cmp.Or((*c.outline.Load())[root], &Roots{}), nil
 }
 
 // Add adds a table.

@@ -113,6 +113,11 @@ func (w *Writes) Commit(schemaChanged bool) {
 		w.journal.commit(&w.Pages, w.keys)
 	}
 	w.Pages.Clear()
+	w.ForgetRows()
+}
+
+// ForgetRows forgets the changed rows. The transaction that has changed them must be over.
+func (w *Writes) ForgetRows() {
 	w.keys, w.rowBytes = w.keys[:0], 0
 	clear(w.tables)
 }
