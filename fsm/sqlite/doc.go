@@ -135,10 +135,10 @@
 //     version, which is at a fixed offset, stays the same (engine/pagereads.go; TestRecordReads,
 //     TestBasisNoticesEveryChange, TestBasisNoticesAnotherFullTextSegment).
 //  23. A query moves its cursors only with the reviewed opcodes (engine/opcodes.go; TestOpcodes). It keeps both ends of a
-//     range in the same registers, and checks the end before it reads an entry (engine/seekplan.go;
-//     TestKeysNoticeEveryChange). A seek runs alike at any address, and OP_Trace calls the trace callback and jumps
-//     (engine/seeks.go; TestBasisIgnoresTheKeysOfOthers). The values that the preupdate hook reports equal those in
-//     the indexes, except for defaults (watch/writes.go; TestBasisAvoidsTheTrapsOfKeys).
+//     range in the same registers, and checks the end before it reads an entry. OP_IfEmpty only saves time
+//     (engine/seekplan.go; TestKeysNoticeEveryChange). A seek runs alike at any address, and OP_Trace calls the trace
+//     callback and jumps (engine/seeks.go; TestBasisIgnoresTheKeysOfOthers). The values that the preupdate hook reports
+//     equal those in the indexes, except for defaults (watch/writes.go; TestBasisAvoidsTheTrapsOfKeys).
 //
 // The limits on time and memory depend on this property:
 //
