@@ -199,7 +199,7 @@ var floorPlan = map[string][]string{
 	"fsm/sqlite/readergap": {},
 	"fsm/sqlite/sqlmath":   {},
 	"fsm/sqlite/syntax":    {"fsm/record", "internal/fault", "internal/nocopy", "internal/sqltext"},
-	"fsm/sqlite/watch":     {},
+	"fsm/sqlite/watch":     {"fsm/record", "fsm/sqlite/syntax"},
 	"fsm/sqlite/watchdog":  {},
 	"fsm/sqltx":            {"fsm/record", "fsm/sqlite", "fsm/sqlite/readergap", "internal/fault", "internal/task"},
 	"fsm/state":            {"fsm/cache", "fsm/filter", "fsm/record", "fsm/spill", "fsm/tree", "internal/alloc", "internal/fault"},
