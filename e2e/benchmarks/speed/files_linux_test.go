@@ -45,14 +45,14 @@ func BenchmarkFiles(b *testing.B) {
 	b.Run("uploads", func(b *testing.B) {
 		c, file := startFileCluster(b), randomFile(8e6)
 		repeatInParallel(8, 5**duration, func(i int) { c.upload(b, i, file) })
-		c.reportPeak(b)
+		b.ReportMetric(peakMebibytes(c.Processes), "peak-MiB")
 	})
 	b.Run("slow-downloads", func(b *testing.B) {
 		c := startFileCluster(b)
 		c.upload(b, 0, randomFile(8e6))
 		const bytesPerSecond = 4e6
 		repeatInParallel(50, 0, func(int) { c.transfer(b, "GET", c.Leader().URL+"/v1/file/get?id=0", nil, pacedSink(bytesPerSecond)) })
-		c.reportPeak(b)
+		b.ReportMetric(peakMebibytes(c.Processes), "peak-MiB")
 	})
 }
 
@@ -217,11 +217,11 @@ func (c *fileCluster) measureBystander(b *testing.B) {
 	uploader.Wait()
 }
 
-// reportPeak reports the highest resident memory of any node.
-func (c *fileCluster) reportPeak(b *testing.B) {
+// peakMebibytes returns the highest resident memory of any node.
+func peakMebibytes(c *harness.Processes) float64 {
 	var peak int64
 	for _, p := range c.Nodes() {
 		peak = max(peak, harness.ProcCounter(p.PID(), "status", "VmHWM"))
 	}
-	b.ReportMetric(float64(peak)/1024, "peak-MiB")
+	return float64(peak) / 1024
 }
