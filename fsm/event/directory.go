@@ -20,7 +20,7 @@ import (
 // belong to the log, and is safe for concurrent use.
 type directory struct {
 	path string // the directory's path, or "" if the log keeps no files
-	enc  *zstd.Encoder
+	enc  compressor
 	dec  *zstd.Decoder
 
 	log     *slog.Logger
@@ -30,8 +30,7 @@ type directory struct {
 
 // newDirectory returns a directory, which must be closed.
 func newDirectory(cfg Config) (*directory, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true),
-		zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(blockSize))
+	enc, err := newCompressor()
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@
 // of the replicated log writes the lost ones again.
 //
 //	log.go, append.go, truncate.go      Log: appending, and truncating to a snapshot
-//	active.go, writer.go                the open segment file, and its blocks
+//	active.go, writer.go, compress.go   the open segment file, and its blocks
 //	catalog.go, sealer.go               views and retention; sealing in the background
 //	cursor.go, signal.go                reading, and waiting for more
 //	filter.go, subscription.go          selecting events, and following a selection

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
@@ -26,7 +25,7 @@ const (
 // segmentWriter writes events to a segment, in blocks.
 type segmentWriter struct {
 	w   io.Writer
-	enc *zstd.Encoder
+	enc compressor
 	seg segment // the part of the segment that was written to w
 
 	// last and chain are the offset and the hash chain of the last added event, which may still be
@@ -39,7 +38,7 @@ type segmentWriter struct {
 
 // newSegmentWriter writes a segment header to w and returns a writer for the segment. first is the offset
 // of the first event, and chain is the hash chain before that event.
-func newSegmentWriter(w io.Writer, enc *zstd.Encoder, first, chain uint64) (*segmentWriter, error) {
+func newSegmentWriter(w io.Writer, enc compressor, first, chain uint64) (*segmentWriter, error) {
 	if _, err := w.Write(appendHeader(nil, segmentMagic, first, chain)); err != nil {
 		return nil, err
 	}
@@ -49,7 +48,7 @@ func newSegmentWriter(w io.Writer, enc *zstd.Encoder, first, chain uint64) (*seg
 
 // continueSegment returns a writer that appends to seg. w must be positioned at the end of the segment's
 // file.
-func continueSegment(w io.Writer, enc *zstd.Encoder, seg segment) *segmentWriter {
+func continueSegment(w io.Writer, enc compressor, seg segment) *segmentWriter {
 	return &segmentWriter{w: w, enc: enc, seg: seg, last: seg.last, chain: seg.end}
 }
 
@@ -68,7 +67,7 @@ func (s *segmentWriter) flush() error {
 	if len(s.buf) == 0 {
 		return nil
 	}
-	s.out = s.enc.EncodeAll(s.buf, append(s.out[:0], make([]byte, labelSize)...))
+	s.out = s.enc.append(append(s.out[:0], make([]byte, labelSize)...), s.buf, s.last-s.seg.last)
 	label := binary.LittleEndian.AppendUint32(s.out[:0], labelMagic)
 	label = binary.LittleEndian.AppendUint32(label, labelSize-8)
 	label = binary.LittleEndian.AppendUint64(label, s.last)
