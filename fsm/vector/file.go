@@ -228,7 +228,7 @@ func newMemoryFile(h header) *file { return &file{header: h, size: headerBytes} 
 
 // maxBufferKept is the maximum size of a write buffer that is kept for reuse. There is one such buffer,
 // shared by all collections.
-const maxBufferKept = 1 << 20
+const maxBufferKept = 4 << 20
 
 // onDisk reports whether vectors can be read from the file.
 func (f *file) onDisk() bool { return f != nil && f.directory != nil }
@@ -244,6 +244,10 @@ func (f *file) append(fr *frame) extent {
 		f.buf = f.files.swapBuffer(nil)
 	}
 	before := len(f.buf)
+	if needed := before + int(fr.size()); needed > cap(f.buf) {
+		// Double the buffer. With the smaller steps of append, a large batch would be copied five times.
+		f.buf = append(make([]byte, 0, max(needed, 2*before)), f.buf...)
+	}
 	var sum uint32
 	f.buf, sum = fr.append(f.buf)
 	f.size += int64(len(f.buf) - before)

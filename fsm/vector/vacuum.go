@@ -23,8 +23,9 @@ const (
 	// An automatic vacuum requires at least autoVacuum dead rows, or autoVacuumBytes of data in dead rows.
 	autoVacuum      = 8192
 	autoVacuumBytes = 4 << 20
-	// copyBuffer is how many bytes of copied rows are buffered before they are written.
-	copyBuffer = 4 << 20
+	// copyBuffer is how many bytes of copied rows are buffered before they are written. The buffer is small enough
+	// to be reused.
+	copyBuffer = maxBufferKept / 4
 	// catchUpRows ends the concurrent phase of a vacuum: once no more than this many rows remain to be
 	// copied, the vacuum locks out the writer and copies them.
 	catchUpRows = 256
@@ -106,6 +107,7 @@ type vacuumRun struct {
 	rows     []uint32     // new number of each old row, or noRow if it has no live copy
 	claim    *space.Claim // the disk space for the new file
 	copied   uint32       // number of old rows processed so far
+	vector   []byte       // scratch space for copyRow
 }
 
 const noRow = ^uint32(0)
@@ -217,13 +219,13 @@ func (m *vacuumRun) copyRows(ctx context.Context, r *Reader) error {
 // the same id.
 func (m *vacuumRun) copyRow(r *Reader, row uint32, values []float32) uint32 {
 	p := r.point(row)
-	vector := record.AppendVector(nil, values)
+	m.vector = record.AppendVector(m.vector[:0], values)
 	expiresAt := r.expiresAt(row)
 	// The frame's event offset is left at zero. The original offset is no longer known, and is not needed.
 	from := m.to.file.append(&frame{
-		kind: framePut, id: []byte(p.id), meta: []byte(p.meta), vector: vector, expiresAt: expiresAt,
+		kind: framePut, id: []byte(p.id), meta: []byte(p.meta), vector: m.vector, expiresAt: expiresAt,
 	})
-	to, _ := m.to.add(*p, vector, expiresAt, from)
+	to, _ := m.to.add(*p, m.vector, expiresAt, from)
 	m.to.ids[p.id] = to
 	return to
 }

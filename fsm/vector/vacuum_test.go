@@ -2,6 +2,9 @@ package vector
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,4 +39,32 @@ func TestAutoVacuumByBytes(t *testing.T) {
 	if r := b.reader("d"); r.live != 5 || r.deadText != 0 {
 		t.Errorf("%d rows are alive, and %d bytes dead", r.live, r.deadText)
 	}
+}
+
+// TestLargeBatchAndVacuumReuseBuffers must not run in parallel with other tests, because it counts allocations.
+func TestLargeBatchAndVacuumReuseBuffers(t *testing.T) {
+	const dim, batch, batches = 1536, 256, 8
+	b := newHarness(t, Config{Dir: t.TempDir()})
+	b.create("c", dim, record.Dot)
+	check := func(what string, most float64, f func()) {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f()
+		runtime.ReadMemStats(&after)
+		if copies := float64(after.TotalAlloc-before.TotalAlloc) / (4 * dim * batch * batches); copies > most {
+			t.Errorf("%s has allocated %.1f times the size of the vectors", what, copies)
+		}
+	}
+	all := points(rand.New(rand.NewPCG(1, 2)), 0, batch*batches, dim)
+	check("writing", 4, func() {
+		for some := range slices.Chunk(all, batch) {
+			b.put("c", some...)
+		}
+	})
+	b.delete("c", all[0].ID)
+	check("the vacuum", 2, func() {
+		if _, err := b.s.Vacuum(t.Context(), "c"); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
