@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"math"
 	"strconv"
-	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -246,56 +245,7 @@ func (x *extractor) items(list string) bool {
 // skip consumes any JSON value.
 func (x *extractor) skip() bool {
 	x.i = wire.SkipSpace(x.body, x.i)
-	for depth := 0; x.i < len(x.body); {
-		switch c := x.body[x.i]; {
-		case c == '"':
-			if !x.string() {
-				return false
-			}
-		case c == '{' || c == '[':
-			depth++
-			x.i++
-		case depth > 0 && (c == '}' || c == ']'):
-			depth--
-			x.i++
-		case depth > 0:
-			x.i++
-			continue
-		default:
-			return x.scalar()
-		}
-		if depth == 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// scalar consumes a number, true, false or null.
-func (x *extractor) scalar() bool {
-	start := x.i
-	for x.i < len(x.body) && strings.IndexByte(",]}"+wire.Space, x.body[x.i]) < 0 {
-		x.i++
-	}
-	return x.i > start
-}
-
-// string consumes the JSON string that starts at x.i.
-func (x *extractor) string() bool {
-	start := x.i
-	for {
-		n := bytes.IndexByte(x.body[x.i+1:], '"')
-		if n < 0 {
-			return false
-		}
-		x.i += n + 1
-		back := x.i - 1
-		for back > start && x.body[back] == '\\' {
-			back--
-		}
-		if (x.i-back)%2 == 1 {
-			x.i++
-			return true
-		}
-	}
+	value := wire.LeadingValue(x.body[x.i:])
+	x.i += len(value)
+	return value != nil
 }

@@ -100,17 +100,3 @@ func suspects(names []nameRef) []nameRef {
 		return b.shared&bit == 0
 	})
 }
-
-// leadingString returns the JSON string with which text begins, including its quotes.
-func leadingString(text []byte) []byte {
-	for end := 1; ; end++ {
-		end += bytes.IndexByte(text[end:], '"')
-		backslashes := 0
-		for text[end-1-backslashes] == '\\' {
-			backslashes++
-		}
-		if backslashes%2 == 0 {
-			return text[:end+1]
-		}
-	}
-}

@@ -50,16 +50,6 @@ func AppendFloats(dst, b []byte, limit int) (out []byte, length int) {
 	return dst, 0
 }
 
-// SkipSpace returns the index of the first byte of b, at or after i, that is not JSON white space.
-func SkipSpace(b []byte, i int) int {
-	for i < len(b) && b[i] <= ' ' && isSpace(b[i]) {
-		i++
-	}
-	return i
-}
-
-func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\r' || c == '\t' }
-
 // leadingFloat parses the JSON number at the start of b, and returns the nearest float32 and the length of
 // the number. The length is 0 if there is no number or it is out of range. Like strconv.ParseFloat, it
 // rounds only once, with ties to even.

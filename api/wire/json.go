@@ -5,6 +5,7 @@
 // jsontext.Value assume that the value is valid and has no surrounding white space.
 //
 //	json.go       syntax, encodings, and walking a value
+//	skip.go       finding the end of a value without parsing it
 //	duplicate.go  the check for duplicate names
 //	member.go     the types of members in request bodies
 //	shape.go      which members a body may have
@@ -17,6 +18,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -65,13 +67,6 @@ func NewDecoder(text []byte) *Decoder {
 // Release returns d to the pool.
 func (d *Decoder) Release() { decoders.Put(d) }
 
-// next is like ReadValue, but returns a slice of d.text, which remains valid after further reads.
-func (d *Decoder) next() (jsontext.Value, error) {
-	v, err := d.ReadValue()
-	end := int(d.InputOffset())
-	return d.text[end-len(v) : end : end], err
-}
-
 // CheckEOF returns an error if anything but white space is unread.
 func (d *Decoder) CheckEOF() error {
 	if len(bytes.TrimLeft(d.text[d.InputOffset():], Space)) != 0 {
@@ -100,11 +95,12 @@ func Parse(body []byte) (jsontext.Value, error) {
 func singleValue(text []byte) (jsontext.Value, error) {
 	d := NewDecoder(text)
 	defer d.Release()
-	v, err := d.next()
+	v, err := d.ReadValue()
 	if err != nil {
 		return nil, err
 	}
-	return v, d.CheckEOF()
+	end := int(d.InputOffset())
+	return text[end-len(v) : end : end], d.CheckEOF() // v itself is valid only as long as d is.
 }
 
 // describeSyntax returns an error of jsontext as a short line.
@@ -210,18 +206,20 @@ func Lookup(object jsontext.Value, name string) jsontext.Value {
 }
 
 // Elements iterates over the elements of an array. Given an object, it yields field names and values
-// alternately.
+// alternately. It does not check the syntax again, so long strings cost almost nothing.
 func Elements(array jsontext.Value) iter.Seq[jsontext.Value] {
 	return func(yield func(jsontext.Value) bool) {
-		d := NewDecoder(array)
-		defer d.Release()
-		if _, err := d.ReadToken(); err != nil {
+		if kind := array.Kind(); kind != '[' && kind != '{' {
 			return
 		}
-		for d.PeekKind() != ']' && d.PeekKind() != '}' {
-			if v, err := d.next(); err != nil || !yield(v) {
+		// At the start of each round, array[i] is the opening bracket, a comma or a colon.
+		for i := SkipSpace(array, 0); i < len(array) && array[i] != ']' && array[i] != '}'; {
+			i = SkipSpace(array, i+1)
+			v := LeadingValue(array[i:])
+			if v == nil || !yield(slices.Clip(v)) {
 				return
 			}
+			i = SkipSpace(array, i+len(v))
 		}
 	}
 }
