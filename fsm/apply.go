@@ -215,6 +215,9 @@ func (f *FSM) publish(index uint64, stampOnly bool) error {
 	f.view.Format, f.view.OutdatedSQL = f.format, f.db.LastOutdated()
 	f.view.SavedSQLBytes = f.db.SavedBytes()
 	f.publishTables()
+	if mayChangeSets(f.change.Events) {
+		f.setsVersion.Add(1)
+	}
 	f.view.Examined += f.change.Examined
 	f.events.Publish()
 	f.view.Unstamped = !stampOnly

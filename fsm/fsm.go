@@ -17,6 +17,7 @@
 //	bounds.go                      the limits on idempotency keys and tombstones
 //	idempotency.go                 reading the result of an idempotency key outside apply
 //	sql.go                         the connection to the scheduler of SQL writers
+//	sets.go                        noticing changes of the statement sets
 //	space.go                       returning the free space of the SQL database
 //	plan.go                        access to the stores for searches outside apply
 //	clock.go, deadline.go          the store's time, and the next expiry
@@ -152,6 +153,8 @@ type FSM struct {
 	meters    Meters
 	backups   atomic.Int32 // the number of backups in progress; see BeginBackup
 	snapshots sync.Map     // the set of unreleased snapshots, with keys of type *snapshot
+
+	setsVersion atomic.Uint64 // changes only while mu is locked
 
 	// mu guards view. The applying goroutine holds it for writing only to put prepared
 	// changes in place. It never waits for a disk meanwhile, except during a restore.

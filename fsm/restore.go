@@ -193,6 +193,7 @@ func (f *FSM) swap(s *restored) error {
 	f.view.State, f.view.Docs = s.state, s.docs
 	f.idempotency, f.repacker = s.idempotency, state.NewRepacker(s.state)
 	f.publishTables()
+	f.setsVersion.Add(1)
 	f.format, f.view.Format = s.format, s.format
 	f.agreement, f.view.Unstamped = s.agreement, true
 	f.setEpoch(s.epoch)

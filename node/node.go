@@ -18,6 +18,7 @@
 //	documents.go, docindex.go      documents and their index
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
 //	sqlcall.go, sqlcallwrite.go    calls of statement sets
+//	sqlcalltexts.go                the cache of the texts that writes call
 //	sqltx.go, sqlabort.go          SQL transactions over several requests; their rollback after a failure
 //	sqllive.go                     admits the runs of live queries, which package livequery shares
 //	sqllimits.go, sqlcolumns.go    timeouts and aborts of SQL statements; their result columns

@@ -337,7 +337,8 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		fsm: store, replica: replica,
 		failure: newFailure(), loops: task.NewGroup(),
 	}
-	n.State, n.Docs, n.Vectors, n.SQL = &State{n, b.memory}, &Docs{n}, &Vectors{n}, &SQL{n, newLiveHub(b.hooks.AuditInterval)}
+	n.State, n.Docs, n.Vectors = &State{n, b.memory}, &Docs{n}, &Vectors{n}
+	n.SQL = &SQL{n: n, live: newLiveHub(b.hooks.AuditInterval)}
 	members := cluster.NewMembers(cfg.ID, replica, log)
 	if b.dir != nil {
 		members.LoadContacts(cfg.Dir)

@@ -27,8 +27,9 @@ const MaxWriteBytes = replication.MaxRecordBytes
 
 // SQL is the relational model.
 type SQL struct {
-	n    *Node
-	live *livequery.Hub
+	n     *Node
+	live  *livequery.Hub
+	texts callTexts
 }
 
 // Enabled reports whether this node accepts SQL.

@@ -1,9 +1,13 @@
 package node
 
 import (
+	"fmt"
+	"iter"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -52,4 +56,78 @@ func TestUnreadableSets(t *testing.T) {
 			}
 		})
 	}
+}
+
+// cachingNode is a node whose set "app" has the call "add", which inserts the version of its text into the table runs.
+type cachingNode struct {
+	*Node
+	t *testing.T
+}
+
+func addText(version int) string { return fmt.Sprintf("INSERT INTO runs VALUES (%d)", version) }
+
+func (n cachingNode) exec(script string) {
+	n.t.Helper()
+	x, err := syntax.Script{Text: []byte(script)}.Record(0)
+	if err == nil {
+		_, err = n.SQL.Exec(timeout(n.t), x, &Write{})
+	}
+	if err != nil {
+		n.t.Fatalf("%s: %v", script, err)
+	}
+}
+
+// wantCall calls "add", which must succeed after it has found the texts of the given versions.
+func (n cachingNode) wantCall(after string, versions ...int) {
+	n.t.Helper()
+	var got, want []string
+	for _, version := range versions {
+		want = append(want, addText(version))
+	}
+	bind := func(text string) (iter.Seq[record.SQLStatement], error) {
+		got = append(got, text)
+		return slices.Values([]record.SQLStatement{{SQL: []byte(text)}}), nil
+	}
+	_, _, err := n.SQL.ExecCall(timeout(n.t), &SQLCall{Set: "app", Name: "add", Bind: bind}, &Write{})
+	if err != nil || !slices.Equal(got, want) {
+		n.t.Fatalf("after %s, the call has found %q, want %q: %v", after, got, want, err)
+	}
+}
+
+func TestWritesReuseTheirText(t *testing.T) {
+	t.Parallel()
+	n := cachingNode{open(t, func(s *settings) { s.SQL.Open, s.SQL.Readers = true, 1 }), t}
+	n.exec("CREATE TABLE runs (version); CREATE TABLE kissvdb_statements AS SELECT 'app' set_name, 'add' name, '" + addText(0) + "' sql")
+	n.wantCall("the first text", 0)
+	reader, err := n.SQL.queries().Reader(timeout(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	n.wantCall("the only read connection was taken", 0)
+}
+
+func TestWriteFindsEachChangeOfItsTextAtOnce(t *testing.T) {
+	t.Parallel()
+	n := cachingNode{open(t, func(s *settings) { s.SQL.Open = true }), t}
+	n.exec("CREATE TABLE runs (version); CREATE TABLE requests (sql)")
+	const row = "SELECT 'app' set_name, 'add' name, TEXT sql"
+	for version, change := range []string{
+		"CREATE TABLE kissvdb_statements AS " + row,
+		"UPDATE kissvdb_statements SET sql = TEXT",
+		"DELETE FROM kissvdb_statements; INSERT INTO kissvdb_statements " + row,
+		"CREATE TRIGGER t AFTER INSERT ON requests BEGIN UPDATE kissvdb_statements SET sql = new.sql; END; INSERT INTO requests VALUES (TEXT)",
+		"DROP TRIGGER t; ALTER TABLE kissvdb_statements DROP sql; ALTER TABLE kissvdb_statements ADD sql DEFAULT TEXT",
+		"CREATE TABLE next AS " + row + "; DROP TABLE kissvdb_statements; ALTER TABLE next RENAME TO KissVDB_Statements",
+		"UPDATE kissvdb_statements SET sql = TEXT",
+		"UPDATE requests SET sql = TEXT; DROP TABLE kissvdb_statements;" +
+			"CREATE VIEW kissvdb_statements AS SELECT 'app' set_name, 'add' name, sql FROM requests",
+	} {
+		n.exec(strings.ReplaceAll(change, "TEXT", "'"+addText(version)+"'"))
+		n.wantCall(change, version)
+	}
+	// Only the guard notices a change behind a view.
+	n.exec("UPDATE requests SET sql = '" + addText(8) + "'")
+	n.wantCall("a change behind a view", 7, 8)
+	n.wantCall("the guard's refusal", 8)
 }

@@ -57,7 +57,7 @@ type callAttempt struct {
 }
 
 func (c *callWrite) run(ctx context.Context) (record.Result, error) {
-	err := c.prepare(ctx)
+	err := c.prepare(ctx, c.s.cachedText)
 	if err != nil && ctx.Err() == nil {
 		err = c.prepareLatest(ctx) // The error may be due to an outdated text.
 	}
@@ -97,9 +97,9 @@ func (c *callWrite) options() *Write {
 	return &w
 }
 
-// prepare builds the record for the text that this node has.
-func (c *callWrite) prepare(ctx context.Context) error {
-	text, err := c.s.appliedText(ctx, c.call)
+// prepare builds the record for the text that lookUp returns.
+func (c *callWrite) prepare(ctx context.Context, lookUp func(context.Context, *SQLCall) (string, error)) error {
+	text, err := lookUp(ctx, c.call)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (c *callWrite) prepareLatest(ctx context.Context) error {
 	if err := c.s.awaitLatestTexts(ctx); err != nil {
 		return err
 	}
-	return c.prepare(ctx)
+	return c.prepare(ctx, c.s.loadText)
 }
 
 // skipSpentKeys passes over the keys that earlier requests have spent, as far as this node knows.

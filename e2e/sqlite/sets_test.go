@@ -157,6 +157,30 @@ func TestCallsOnALaggingNode(t *testing.T) {
 	sets.WantRuns(t, leader.Client, "1")
 }
 
+// TestCallSeesAChangeThroughAnotherNode changes the text while the caller's node is cut off, and has the old text cached.
+func TestCallSeesAChangeThroughAnotherNode(t *testing.T) {
+	t.Parallel()
+	c := startWithRuns(t)
+	caller := c.Followers()[0]
+	bind := func(text string) (iter.Seq[record.SQLStatement], error) {
+		c.Heal(caller)
+		return slices.Values([]record.SQLStatement{{SQL: []byte(text)}}), nil
+	}
+	callAfter := func(change string) error {
+		c.Partition(caller)
+		harness.ExecScript(t, c.Leader().Client, change)
+		_, _, err := caller.Node.SQL.ExecCall(c.Context(), &node.SQLCall{Set: "app", Name: "add", Bind: bind}, &node.Write{})
+		return err
+	}
+	harness.ExecScript(t, caller.Client, sets.StoreVersion(0))
+	c.Must(callAfter("DELETE FROM runs"))
+	c.Must(callAfter("DELETE FROM runs;" + sets.StoreVersion(1)))
+	if err := callAfter("DELETE FROM kissvdb_statements"); !fault.Is(err, fault.Forbidden) {
+		t.Errorf("the call of a deleted text: %v", err)
+	}
+	sets.WantRuns(t, caller.Client, "1")
+}
+
 func TestCallBehindAMigration(t *testing.T) {
 	t.Parallel()
 	c := harness.StartKeyed(t, harness.APIKey, "--sqlite-enabled")
