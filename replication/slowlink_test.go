@@ -210,6 +210,43 @@ func TestEntriesGrowOnLongLinks(t *testing.T) {
 	}
 }
 
+// writeAtOnce proposes n records of 100 KB at once on the leader, and returns the number of entries that they took.
+func (c *testCluster) writeAtOnce(n int) uint64 {
+	leader := c.leader()
+	first := leader.Status().LastIndex
+	var writers sync.WaitGroup
+	for range n {
+		writers.Go(func() { c.write(100e3, time.Minute) })
+	}
+	writers.Wait()
+	return leader.Status().LastIndex - first
+}
+
+func TestEntriesGrowOnShortLinksOnlyIfTheyAreFastAndFitTheMemory(t *testing.T) {
+	for name, link := range map[string]struct {
+		mbit        int
+		memory      uint64
+		least, most uint64
+	}{
+		"fast":         {1000, 0, 12, 18},
+		"thin":         {40, 0, 60, 66},
+		"small memory": {1000, 256 << 20, 60, 66},
+	} {
+		tune := func(cfg *Config) {
+			slowLinks(link.mbit, 2*time.Millisecond)(cfg)
+			cfg.MemoryLimit = func() uint64 { return link.memory }
+		}
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+				c.found()
+				if entries := c.writeAtOnce(128); entries < link.least || entries > link.most {
+					t.Errorf("12.8 MB took %d entries", entries)
+				}
+			})
+		})
+	}
+}
+
 func TestOverdueEntryIsReported(t *testing.T) {
 	simulate(t, 3, slowLinks(5, 20*time.Millisecond), func(t *testing.T, c *testCluster) {
 		c.found()

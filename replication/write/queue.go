@@ -124,6 +124,13 @@ func (q *queue) len() int {
 	return len(q.items)
 }
 
+// size returns how many bytes wait.
+func (q *queue) size() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.bytes
+}
+
 // setWakeThreshold reports whether fewer than n proposals are queued. If so, put does not notify q.wake
 // until the queue holds n proposals. The threshold applies until the next call.
 func (q *queue) setWakeThreshold(n int) bool {

@@ -7,9 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// Only one entry is in flight at a time, so the entry size determines the throughput on a high-latency
-// link. An entry holds about as many bytes as the cluster can transfer and apply in one round trip. On a
-// local or low-bandwidth link, the size stays at peer.MinWindow.
+// Only one entry is in flight at a time, so the entry size determines the throughput. On a high-latency link, an
+// entry holds about as many bytes as the cluster can transfer and apply in one round trip. On a short link, it holds
+// what the cluster commits in quickEntryTime. On a low-bandwidth link, the size stays at peer.MinWindow.
 
 const (
 	// maxBatchBytes limits an entry and a forwarded batch, unless a single record is larger.
@@ -22,6 +22,13 @@ const (
 
 	// entryTrips is the target time for committing an entry of the maximum size, counted in round trips.
 	entryTrips = 2
+
+	// Whatever the round trip is, entries grow to quickEntryBytes as long as they are committed within quickEntryTime.
+	quickEntryBytes = 1 << 20
+	quickEntryTime  = 30 * time.Millisecond
+
+	// largeBytes is the size above which the duration of an entry or a batch depends on its size.
+	largeBytes = peer.MinWindow / 2
 )
 
 // sizeLimit returns the size in bytes up to which entries and forwarded batches may grow on this node.
@@ -34,15 +41,19 @@ func (w *Writer) sizeLimit() int {
 }
 
 // BatchBytes returns the current size limit for entries or for forwarded batches, whichever is larger.
-func (w *Writer) BatchBytes() int { return max(w.entrySize.Bytes(), w.batchSize.Bytes()) }
+func (w *Writer) BatchBytes() int { return max(w.entryBytes(), w.batchSize.Bytes()) }
+
+// entryBytes returns the current size limit for entries.
+func (w *Writer) entryBytes() int { return max(w.entrySize.Bytes(), w.quickSize.Bytes()) }
 
 // sizeEntries adapts the size limit for entries after the given proposals were committed as one entry. "took" is
 // the duration of the commit. If the entry was large, sizeEntries returns the round-trip time to a majority of the
 // voters. Otherwise it returns 0.
 func (w *Writer) sizeEntries(taken []*proposal, took time.Duration) (roundTrip time.Duration) {
-	if bytes := sizeOf(taken); bytes > peer.MinWindow/2 {
+	if bytes := sizeOf(taken); bytes > largeBytes {
 		roundTrip, _ = w.cfg.Raft.VoterRoundTrips()
 		w.entrySize.Adapt(bytes, took, entryTrips*roundTrip, w.sizeLimit())
+		w.quickSize.Adapt(bytes, took, quickEntryTime, min(quickEntryBytes, w.sizeLimit()))
 	}
 	return roundTrip
 }
@@ -51,7 +62,7 @@ func (w *Writer) sizeEntries(taken []*proposal, took time.Duration) (roundTrip t
 // given size. The target time allows for the trip to the leader, the wait for the entry in flight, and the
 // commit of the batch's own entry.
 func (w *Writer) sizeBatches(leader peer.Member, bytes int, took time.Duration) {
-	if bytes > peer.MinWindow/2 {
+	if bytes > largeBytes {
 		majority, _ := w.cfg.Raft.VoterRoundTrips()
 		target := entryTrips * (w.cfg.Port.RoundTrip(leader.ID) + majority*3/2)
 		w.batchSize.Adapt(bytes, took, target, w.sizeLimit())

@@ -60,7 +60,8 @@ type Writer struct {
 	session *session.Session
 	tracer  tracer
 
-	entrySize peer.Window
+	entrySize peer.Window // the size limit for entries that follows from the round trip
+	quickSize peer.Window // the size limit for entries that follows from quickEntryTime
 	batchSize peer.Window // the size limit for the batches that this node forwards
 
 	// The following fields are used only by the goroutine of Run.
@@ -149,7 +150,7 @@ func (w *Writer) pumpOnce() bool {
 		if !w.queue.due() {
 			return false
 		}
-		taken := w.queue.take(w.entrySize.Bytes())
+		taken := w.queue.take(w.entryBytes())
 		if len(taken) == 0 {
 			return false
 		}
@@ -197,15 +198,15 @@ func gatherTime(answered int, took time.Duration) time.Duration {
 // miss the next entry, and each entry would serve only some of the clients. That would be wasteful, because an
 // entry costs as much processor time as dozens of records.
 //
-// gather does not wait if there is only one client. If it times out, because the clients are far away or
-// seldom write, it is skipped for an exponentially growing number of entries.
+// gather does not wait if there is only one client, or if the next entry is already full. If it times out, because
+// the clients are far away or seldom write, it is skipped for an exponentially growing number of entries.
 func (w *Writer) gather(answered int, longest time.Duration) {
 	const share, maxSkips = 7. / 8, 63
 	if w.gatherSkips > 0 {
 		w.gatherSkips--
 		return
 	}
-	if !w.queue.setWakeThreshold(int(share * float64(answered+w.queue.len()))) {
+	if w.queue.size() >= w.entryBytes() || !w.queue.setWakeThreshold(int(share * float64(answered+w.queue.len()))) {
 		return
 	}
 	timer := time.NewTimer(longest)
