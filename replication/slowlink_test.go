@@ -247,6 +247,20 @@ func TestEntriesGrowOnShortLinksOnlyIfTheyAreFastAndFitTheMemory(t *testing.T) {
 	}
 }
 
+// TestSmallWriteWaitsForOneLargeEntry runs in simulated time, in which a large entry takes 320 ms.
+func TestSmallWriteWaitsForOneLargeEntry(t *testing.T) {
+	simulate(t, 3, slowLinks(5, 2*time.Millisecond), func(_ *testing.T, c *testCluster) {
+		c.found()
+		var large sync.WaitGroup
+		large.Go(func() { c.writeAtOnce(32) })
+		for range 5 {
+			<-time.After(200 * time.Millisecond)
+			c.write(1, 350*time.Millisecond)
+		}
+		large.Wait()
+	})
+}
+
 func TestOverdueEntryIsReported(t *testing.T) {
 	simulate(t, 3, slowLinks(5, 20*time.Millisecond), func(t *testing.T, c *testCluster) {
 		c.found()

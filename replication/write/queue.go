@@ -214,6 +214,40 @@ func (q *queue) take(limit int) []*proposal {
 	return batch
 }
 
+// takeSmall is like take, but takes only the oldest small proposals, up to overtakingBytes. It takes none unless the
+// proposals that are not small would make a large entry.
+func (q *queue) takeSmall() (batch []*proposal) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	others := 0
+	for _, p := range q.items {
+		if p.bytes > smallBytes {
+			others += p.bytes
+		}
+	}
+	if others <= largeBytes {
+		return nil
+	}
+	kept, bytes, records := q.items[:0], 0, 0
+	for _, p := range q.items {
+		if p.bytes <= smallBytes {
+			bytes += p.bytes
+			records += len(p.records)
+		}
+		if p.bytes > smallBytes || bytes > overtakingBytes || records > session.MaxRecords {
+			kept = append(kept, p)
+			continue
+		}
+		q.bytes -= p.bytes
+		if p.state.CompareAndSwap(stateQueued, stateTaken) {
+			batch = append(batch, p)
+		}
+	}
+	clear(q.items[len(kept):])
+	q.items = kept
+	return batch
+}
+
 // requeue returns proposals that were not written to the front of the queue.
 func (q *queue) requeue(batch []*proposal) {
 	q.mu.Lock()

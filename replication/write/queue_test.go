@@ -57,6 +57,32 @@ func TestMediumRecordsOvertakeBesideSmallRecords(t *testing.T) {
 	}
 }
 
+func TestQueueTakesSmallRecordsOnlyBesideLargeRecords(t *testing.T) {
+	const small, medium = smallBytes, largeBytes / 2
+	q := newQueue()
+	put := func(sizes ...int) {
+		for _, size := range sizes {
+			if err := q.put(newProposal([][]byte{recordOf(size)}, session.Ticket{})); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	put(medium, 1, small, medium, small, small, small-1)
+	if got := len(q.takeSmall()); got != 0 {
+		t.Fatalf("took %d proposals, although all fit into a small entry", got)
+	}
+	put(medium, 2, 3)
+	q.items[1].abandon()
+	for i, want := range []int{4*small - 1, 2 + 3, 0} {
+		if got := sizeOf(q.takeSmall()); got != want {
+			t.Fatalf("entry %d has %d bytes, want %d", i, got, want)
+		}
+	}
+	if waiting, got := q.size(), sizeOf(q.take(entryBytes)); waiting != 3*medium || got != 3*medium {
+		t.Fatalf("%d bytes are accounted, and %d are left", waiting, got)
+	}
+}
+
 func TestQueueDropsAbandoned(t *testing.T) {
 	q := newQueue()
 	first, second := newProposal([][]byte{{1}}, session.Ticket{}), newProposal([][]byte{{2}}, session.Ticket{})

@@ -4,7 +4,7 @@
 // Writer.Run, takes them in batches. On the leader, a batch becomes a log entry (leader.go), and the next batch is
 // taken when that entry is committed. So a single writer does not wait, and concurrent writers share one fsync. A
 // follower sends its batches to the leader (follower.go, wire.go). Package session recognizes a batch that is sent
-// twice.
+// twice. size.go decides how large a batch may be, and interlude.go when small writes get an entry of their own.
 package write
 
 import (
@@ -67,6 +67,7 @@ type Writer struct {
 	// The following fields are used only by the goroutine of Run.
 	route         route
 	scratch       [][]byte
+	interludes    interludes
 	gatherSkips   int // the number of entries for which gather is still skipped
 	gatherBackoff int // the value to which gatherSkips was last set; 0 if the last gather succeeded
 }
@@ -147,24 +148,7 @@ func (w *Writer) Run() {
 // pumpOnce commits or forwards one batch. It returns false if no proposal is waiting or no leader is known.
 func (w *Writer) pumpOnce() bool {
 	if term, ok := w.cfg.Leadership.Leading(); ok {
-		if !w.queue.due() {
-			return false
-		}
-		taken := w.queue.take(w.entryBytes())
-		if len(taken) == 0 {
-			return false
-		}
-		began := time.Now()
-		if b := w.commit(term, taken); b != nil {
-			w.cfg.Tasks.Go(func() { w.forwardUntilDecided(b) })
-		}
-		took := time.Since(began)
-		roundTrip := w.sizeEntries(taken, took)
-		// After a large entry, wait for up to half a round trip for the clients' next writes. Clients need longer
-		// to send large records, and on a high-latency link a write that misses the next entry is delayed for
-		// longer.
-		w.gather(len(taken), max(gatherTime(len(taken), took), roundTrip/2))
-		return true
+		return w.queue.due() && (w.commitInterlude(term) || w.commitNext(term))
 	}
 	w.queue.rejectForwarded()
 	if err := w.cfg.Refusal(); err != nil {
@@ -177,6 +161,45 @@ func (w *Writer) pumpOnce() bool {
 	}
 	w.route.set(leader)
 	return w.forward()
+}
+
+// commitNext commits the next entry. It returns false if no proposal is waiting.
+func (w *Writer) commitNext(term uint64) bool {
+	taken := w.queue.take(w.entryBytes())
+	if len(taken) == 0 {
+		return false
+	}
+	took := w.commitTimed(term, taken)
+	roundTrip := w.sizeEntries(taken, took)
+	w.interludes.afterEntry(sizeOf(taken), took, roundTrip)
+	// After a large entry, wait for up to half a round trip for the clients' next writes. Clients need longer
+	// to send large records, and on a high-latency link a write that misses the next entry is delayed for
+	// longer.
+	w.gather(len(taken), max(gatherTime(len(taken), took), roundTrip/2))
+	return true
+}
+
+// commitInterlude commits the small proposals as an entry of their own if that is due, and reports whether it was.
+func (w *Writer) commitInterlude(term uint64) bool {
+	if !w.interludes.allowed {
+		return false
+	}
+	taken := w.queue.takeSmall()
+	if len(taken) == 0 {
+		return false
+	}
+	w.interludes.afterInterlude(w.commitTimed(term, taken))
+	return true
+}
+
+// commitTimed commits the proposals as one entry, and returns how long that took. If the outcome is unknown, it sends
+// those of this node's clients to the next leader in the background.
+func (w *Writer) commitTimed(term uint64, taken []*proposal) time.Duration {
+	began := time.Now()
+	if b := w.commit(term, taken); b != nil {
+		w.cfg.Tasks.Go(func() { w.forwardUntilDecided(b) })
+	}
+	return time.Since(began)
 }
 
 const (
@@ -206,7 +229,7 @@ func (w *Writer) gather(answered int, longest time.Duration) {
 		w.gatherSkips--
 		return
 	}
-	if w.queue.size() >= w.entryBytes() || !w.queue.setWakeThreshold(int(share * float64(answered+w.queue.len()))) {
+	if w.queue.size() >= w.entryBytes() || !w.queue.setWakeThreshold(int(share*float64(answered+w.queue.len()))) {
 		return
 	}
 	timer := time.NewTimer(longest)
