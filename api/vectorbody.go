@@ -24,7 +24,7 @@ type vectors struct {
 	rest      []byte // the body, with each vector replaced by its index
 	// ends[i] is the offset in the values slice at which vector i ends.
 	ends   []int
-	values []byte // the concatenated vectors, as little-endian float32
+	values []byte // the concatenated arrays of numbers, as little-endian float32
 }
 
 // parse validates body with check, which is wire.Parse or a stricter function, and returns the JSON value
@@ -38,8 +38,8 @@ func (v *vectors) parse(
 ) (jsontext.Value, error) {
 	*v = vectors{maxDim: maxDim, rest: v.rest[:0], ends: v.ends[:0], values: v.values[:0]}
 	x := extractor{vectors: v, body: body}
-	if x.extract(list) {
-		if parsed, err := check(v.rest); err == nil {
+	if text, ok := x.extract(list); ok {
+		if parsed, err := check(text); err == nil {
 			v.extracted = true
 			return parsed, nil
 		}
@@ -103,13 +103,10 @@ func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
 	if n := encoding.DecodedLen(len(text)) / 4; n > v.maxDim {
 		return nil, errVectorTooLarge(n, v.maxDim)
 	}
-	start := len(v.values)
-	values, err := encoding.AppendDecode(v.values, text)
-	if err != nil || bytes.ContainsAny(text, "\r\n") {
+	values, err := encoding.AppendDecode([]byte{}, text)
+	if err != nil || bytes.IndexByte(text, '\r') >= 0 || bytes.IndexByte(text, '\n') >= 0 {
 		return nil, fault.New(fault.InvalidArgument, "vector_b64 is not base64 in the standard alphabet")
 	}
-	v.values = values
-	values = values[start:len(values):len(values)]
 	if len(values)%4 != 0 {
 		return nil, fault.New(fault.InvalidArgument,
 			"vector_b64 has %d bytes, which is not a whole number of 32-bit floats", len(values))
@@ -143,12 +140,16 @@ type extractor struct {
 	copied int
 }
 
-func (x *extractor) extract(list string) bool {
+// extract returns the body with each vector replaced by its index.
+func (x *extractor) extract(list string) (text []byte, ok bool) {
 	if !x.object(list == "", list) {
-		return false
+		return nil, false
+	}
+	if x.copied == 0 {
+		return x.body, true
 	}
 	x.rest = append(x.rest, x.body[x.copied:]...)
-	return true
+	return x.rest, true
 }
 
 // expect skips white space, and consumes the next byte if it is c. It reports whether it did.

@@ -164,6 +164,26 @@ func TestBodyOfManyVectors(t *testing.T) {
 	}
 }
 
+// TestBatchInBase64IsNotCopied must not run in parallel with other tests, because it counts allocations.
+func TestBatchInBase64IsNotCopied(t *testing.T) {
+	const dim, items = 1536, 256
+	item := `{"id":"a","vector_b64":"` + strings.Repeat("AAAA", 4*dim/3) + `"}`
+	body := []byte(`{"items":[` + strings.Repeat(item+",", items-1) + item + `]}`)
+	allocated := allocatedBy(func() {
+		var v vectors
+		parsed, err := v.parse(body, "items", testLimits.vectorDim, wire.Parse)
+		if err == nil {
+			_, err = decodeItems(&v, parsed)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	if copies := float64(allocated) / (4 * dim * items); copies > 1.5 {
+		t.Errorf("decoding has allocated %.1f times the size of the vectors", copies)
+	}
+}
+
 // FuzzVectorBody checks that the fast path for parsing vectors gives the same result as the general JSON
 // parser for any body.
 func FuzzVectorBody(f *testing.F) {
