@@ -210,17 +210,20 @@ func (r *request) decodeOptionalJSON(v any) error {
 }
 
 func (r *request) decodeObject(text []byte, v any) error {
-	// Fast path: a single pass is enough if the body is valid, has no unknown fields, and has no nested
-	// objects whose field names must be checked.
-	if r.route.body.Inner == nil && jsontext.Value(text).Kind() == '{' &&
-		json.Unmarshal(text, v, json.RejectUnknownMembers(true), wire.SkipDuplicateCheck) == nil {
-		return wire.CheckNames(text)
+	if jsontext.Value(text).Kind() != '{' ||
+		json.Unmarshal(text, v, json.RejectUnknownMembers(true), wire.SkipDuplicateCheck) != nil {
+		body, err := r.names.checkBody(text)
+		if err != nil {
+			return err
+		}
+		return wire.DecodeObject(body, "the body", v)
 	}
-	body, err := r.names.checkBody(text)
-	if err != nil {
+	// The body is valid and has no unknown fields, so only the field names of nested objects need another pass.
+	if r.route.body.HasInner(text) {
+		_, err := r.names.checkBody(text)
 		return err
 	}
-	return wire.DecodeObject(body, "the body", v)
+	return wire.CheckNames(text)
 }
 
 // readVectors is like readJSON for a body that contains vectors of up to maxDim values. The caller obtains

@@ -3,6 +3,8 @@ package wire
 import (
 	"reflect"
 	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Shape lists the known fields of a JSON object in a request body, so that unknown fields can be detected.
@@ -43,6 +45,16 @@ func ShapeOfType(t reflect.Type) *Shape {
 func (s *Shape) With(member string, inner *Shape) *Shape {
 	s.Inner = map[string]*Shape{member: inner}
 	return s
+}
+
+// HasInner reports whether object has one of the members in s.Inner.
+func (s *Shape) HasInner(object jsontext.Value) bool {
+	for member := range s.Inner {
+		if Lookup(object, member) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Deleting marks s as the shape of a delete, and returns it.
