@@ -24,6 +24,7 @@ var (
 	otherProgram = flag.String("other", "", "the absolute path of another kissvdb binary, which BenchmarkLargeWrites measures too")
 	roundTrip    = flag.Duration("round-trip", 0, "the round-trip time between the nodes of BenchmarkLargeWrites")
 	megabits     = flag.Int64("megabits", 0, "the bandwidth between the nodes of BenchmarkLargeWrites; 0 is unlimited")
+	memoryLimit  = flag.String("memory", "off", "the GOMEMLIMIT of the nodes of BenchmarkLargeWrites")
 	viaFollower  = flag.Bool("follower", false, "send the writes of BenchmarkLargeWrites to a follower")
 )
 
@@ -121,8 +122,9 @@ func (l writeLoad) measure(b *testing.B) {
 // loadedCluster adds up the results of a cluster's turns.
 type loadedCluster struct {
 	*harness.Processes
-	target   *harness.Process
-	startCPU time.Duration
+	target    *harness.Process
+	startCPU  time.Duration
+	startTerm uint64
 
 	elapsed time.Duration
 	writes  atomic.Int64
@@ -133,7 +135,7 @@ func startLoadedCluster(b *testing.B, program string) *loadedCluster {
 	c := &loadedCluster{Processes: harness.NewProcesses(b, 3, "--sqlite-enabled")}
 	for _, p := range c.Nodes() {
 		p.SetProgram(program)
-		p.SetEnv("GOMEMLIMIT=460MiB")
+		p.SetEnv("GOMEMLIMIT=" + *memoryLimit)
 	}
 	if *roundTrip > 0 || *megabits > 0 {
 		c.Separate(wan.Shape{RoundTrip: *roundTrip, BitsPerSecond: *megabits * 1e6})
@@ -145,8 +147,14 @@ func startLoadedCluster(b *testing.B, program string) *loadedCluster {
 	}
 	c.send(b, encodeWrite(http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "CREATE TABLE files (body BLOB)"}))
 	c.send(b, encodeWrite(http.MethodPost, "/v1/vector/bulk", map[string]any{"dim": uploadDimensions, "metric": "cosine"}))
-	c.startCPU = c.cpuTime()
+	c.startCPU, c.startTerm = c.cpuTime(), c.term(b)
 	return c
+}
+
+func (c *loadedCluster) term(b *testing.B) uint64 {
+	view, err := c.target.Cluster(b.Context())
+	failOn(b, err)
+	return view.Term
 }
 
 func (c *loadedCluster) cpuTime() (total time.Duration) {
@@ -205,4 +213,5 @@ func (c *loadedCluster) report(b *testing.B, prefix string, bytes int) {
 	b.ReportMetric(c.puts[len(c.puts)/2].Seconds()*1000, prefix+"put-p50-ms")
 	b.ReportMetric(c.puts[len(c.puts)*95/100].Seconds()*1000, prefix+"put-p95-ms")
 	b.ReportMetric(peakMebibytes(c.Processes), prefix+"peak-MiB")
+	b.ReportMetric(float64(c.term(b)-c.startTerm), prefix+"elections")
 }
