@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -56,6 +58,7 @@ func TestRelease(t *testing.T) {
 		}
 	})
 	t.Run("calls of a set", func(t *testing.T) { callUnderLeaderOf(t, before, now) })
+	t.Run("large writes", func(t *testing.T) { writeLargeValues(t, before, now) })
 	t.Run("expected rows", func(t *testing.T) { expectRows(t, before) })
 	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before, 0) })
 	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now, 0) })
@@ -265,6 +268,35 @@ func listJavaScript(t *testing.T, v release.Tree) []string {
 	// Debian installs TypeScript in this directory.
 	cmd.Env = append(os.Environ(), "NODE_PATH=/usr/share/nodejs")
 	return strings.Split(harness.Output(t, cmd), "\n")
+}
+
+// writeLargeValues sends large and small puts through all nodes, under a leader of each version. It then rolls the
+// upgraded node back, so that the final comparison of the nodes reads its events with the earlier version.
+func writeLargeValues(t *testing.T, before, now release.Tree) {
+	c := harness.NewProcesses(t, 3)
+	for _, p := range c.Nodes() {
+		p.SetProgram(before.Program())
+	}
+	c.Start()
+	upgraded := c.Followers()[0]
+	c.Replace(upgraded, now.Program())
+	write := func() {
+		var writers sync.WaitGroup
+		for i := range 48 {
+			writers.Go(func() {
+				for _, value := range []string{harness.RandomText(100_000), "small", harness.RandomText(6000)} {
+					if _, _, err := c.Nodes()[i%3].Set(harness.RequestContext(t), fmt.Sprint(i), value); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		writers.Wait()
+	}
+	write()
+	harness.MustDo(t, upgraded.Client, http.MethodPost, "/v1/cluster/leader", map[string]string{"id": upgraded.ID}, nil)
+	write()
+	c.Replace(upgraded, before.Program())
 }
 
 // callUnderLeaderOf runs calls in a cluster whose other nodes, including the leader, have version v.
