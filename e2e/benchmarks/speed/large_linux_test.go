@@ -164,25 +164,36 @@ func (c *loadedCluster) cpuTime() (total time.Duration) {
 	return total
 }
 
-// load repeats each of the writes for the duration d, while another client sends a small put every 20 ms.
+// load repeats each of the writes for the duration d, and sends small puts beside them.
 func (c *loadedCluster) load(b *testing.B, writes []encodedWrite, d time.Duration) {
 	var bystander sync.WaitGroup
 	defer bystander.Wait()
-	bystander.Go(func() {
-		put, pace := putOf(256)(len(writes)), time.Tick(20*time.Millisecond)
-		repeatInParallel(1, d, func(int) {
-			<-pace
-			began := time.Now()
-			c.send(b, put)
-			c.puts = append(c.puts, time.Since(began))
-		})
-	})
+	bystander.Go(func() { c.puts = append(c.puts, c.timeSmallPuts(b, d)...) })
 	began := time.Now()
 	repeatInParallel(len(writes), d, func(client int) {
 		c.send(b, writes[client])
 		c.writes.Add(1)
 	})
 	c.elapsed += time.Since(began)
+}
+
+// timeSmallPuts sends a small put every 20 ms for the duration d, and returns the latencies. No put waits for the previous
+// one, because the quick phases would otherwise have more samples.
+func (c *loadedCluster) timeSmallPuts(b *testing.B, d time.Duration) []time.Duration {
+	const interval = 20 * time.Millisecond
+	put, pace := encodeWrite(http.MethodPut, "/v1/state/small", map[string]any{"value": 1}), time.Tick(interval)
+	latencies := make([]time.Duration, max(d/interval, 1))
+	var puts sync.WaitGroup
+	for i := range latencies {
+		<-pace
+		puts.Go(func() {
+			began := time.Now()
+			c.send(b, put)
+			latencies[i] = time.Since(began)
+		})
+	}
+	puts.Wait()
+	return latencies
 }
 
 // send sends a write, which must succeed.
