@@ -345,7 +345,7 @@ var testImports = map[string][]string{
 	"e2e/application":             {"api/client", "e2e/harness"},
 	"e2e/benchmarks/speed": {
 		"api/access", "api/client", "api/client/clienttest", "api/openid/openidtest", "cmd/kissvdb/bench", "e2e/harness",
-		"e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "fsm/record", "internal/task",
+		"e2e/harness/corpus", "e2e/harness/release", "e2e/harness/sets", "e2e/harness/wan", "fsm/record", "internal/task",
 		"node/embedding/embeddingtest",
 	},
 	"e2e/calltypes": {"api/client", "e2e/harness"},
