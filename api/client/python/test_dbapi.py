@@ -8,6 +8,7 @@ import sys
 import threading
 import unittest
 from datetime import date, datetime
+from typing import Any, Callable, Dict, Tuple
 from unittest import mock
 
 from kissvdb import Client, dbapi
@@ -290,6 +291,26 @@ class DBAPITest(unittest.TestCase):
         self.assertRaises(dbapi.DataError, self.db.executemany, INSERT, [[2], [value], [3]])
         self.db.commit()
         self.assertEqual(self.db.execute(ALL).fetchall(), [(1, 1), (2, 2)])
+
+    @unittest.skipIf(sys.version_info < (3, 11), "sqlite3 has no constants for limits")
+    def test_getlimit(self) -> None:
+        statements: Dict[str, Callable[[int], Tuple[Any, ...]]] = {
+            "LENGTH": lambda n: ("SELECT length(zeroblob(?))", [n]),
+            "SQL_LENGTH": lambda n: ("SELECT" + "1".rjust(n - len("SELECT")),),
+            "COLUMN": lambda n: ("SELECT 1" + ", 1" * (n - 1),),
+            "EXPR_DEPTH": lambda n: ("SELECT 1" + " + 1" * (n - 1),),
+            "COMPOUND_SELECT": lambda n: (" UNION ".join(["SELECT 1"] * n),),
+            "FUNCTION_ARG": lambda n: ("SELECT max(1" + ", 1" * (n - 1) + ")",),
+            "LIKE_PATTERN_LENGTH": lambda n: ("SELECT 'a' LIKE ?", ["a" * n]),
+            "VARIABLE_NUMBER": lambda n: (f"SELECT ?{n}", [1] * n),
+        }
+        for name, statement in statements.items():
+            with self.subTest(name):
+                limit = self.db.getlimit(getattr(sqlite3, "SQLITE_LIMIT_" + name))
+                self.db.execute(*statement(limit))
+                self.assertRaises(dbapi.DatabaseError, self.db.execute, *statement(limit + 1))
+        self.assertEqual(self.db.getlimit(sqlite3.SQLITE_LIMIT_ATTACHED), 0)
+        self.compare(lambda cursor: cursor.connection.getlimit(-1))
 
     def test_large_row_fails_only_the_first_statement(self):
         zeros = "INSERT INTO parent (v) VALUES (zeroblob(?))"

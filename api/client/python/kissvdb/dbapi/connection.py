@@ -16,6 +16,7 @@ from ..sql import Statements
 from ..sync.client import Client
 from .cursor import Cursor, RowFactory
 from .functions import Functions
+from .limits import LIMITS
 from .runner import Runner
 from .session import LEGACY_TRANSACTION_CONTROL, Session
 from .values import translate
@@ -226,6 +227,13 @@ class Connection:
     def executescript(self, script: str) -> Cursor:
         """Call `Cursor.executescript` on a new cursor."""
         return self.cursor().executescript(script)
+
+    def getlimit(self, category: int) -> int:
+        """Return a limit of the nodes, such as that for sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER."""
+        self._check()
+        if category not in LIMITS:
+            raise sqlite3.ProgrammingError("'category' is out of bounds")
+        return LIMITS[category]
 
     def create_function(self, name: str, narg: int, func: object, **options: Any) -> None:
         """Register a function. The nodes cannot call it, so a statement that uses it fails."""

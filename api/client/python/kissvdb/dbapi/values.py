@@ -12,11 +12,10 @@ from uuid import UUID
 
 from ..errors import Error, new_error
 from ..models import param
+from .limits import MAX_VALUE_BYTES
 from .parse import Statement
 
 Converter = Callable[[bytes], Any]
-
-MAX_VALUE_BYTES = 8 << 20  # the nodes' limit on a text or blob
 
 _INFINITY = Decimal("9e999")  # JSON has no infinity, so use SQLite's notation.
 
