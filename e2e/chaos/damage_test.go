@@ -3,12 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/check"
@@ -49,6 +51,7 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 	})
 	// This node takes a snapshot every 100 entries.
 	victim := c.nodes[0]
+	victim.config.Tuning.ChecksumInterval = 100 * time.Millisecond
 	// These writes also fill and seal a segment of the event log.
 	fill(t, r, "enough for a snapshot", 120)
 	for _, kind := range []string{
@@ -74,8 +77,8 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		flipMiddle(t, path)
-		if err := victim.start(); err != nil {
-			t.Fatal(err)
+		if err := startAndCheck(victim); err != nil {
+			t.Fatalf("a flipped bit in %s: %v", path, err)
 		}
 		if err := c.waitReady(); err != nil {
 			t.Fatalf("a flipped bit in %s: %v", path, err)
@@ -84,6 +87,37 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 			t.Fatalf("a flipped bit in %s: %v", path, err)
 		}
 	}
+}
+
+// startAndCheck starts p, and waits until it has either set its data aside, or read all its files without finding
+// damage. A ready node may have done neither, because it starts without reading the entries that its snapshot covers.
+func startAndCheck(p *member) error {
+	earlier, err := os.ReadFile(p.log.Name())
+	if err != nil {
+		return err
+	}
+	if err := p.start(); err != nil {
+		return err
+	}
+	return eventually(recoveryTimeout, "a check of the files", func(ctx context.Context) error {
+		if !p.up() {
+			return p.exitError()
+		}
+		checked, metricErr := p.metric(ctx, "kissvdb_data_checked_timestamp_seconds")
+		log, err := os.ReadFile(p.log.Name())
+		if err != nil {
+			return err
+		}
+		switch recent := string(log[len(earlier):]); {
+		case strings.Contains(recent, "is being replaced with a copy"):
+			return nil
+		case strings.Contains(recent, "a file of the store is damaged"):
+			return errors.New("the node has kept its damaged data")
+		case checked == 0:
+			return errors.Join(errors.New("no check has passed"), metricErr)
+		}
+		return nil
+	})
 }
 
 // fill commits n transactions that write to every model.

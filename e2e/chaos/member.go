@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -163,6 +166,21 @@ func (p *member) healthy(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// metric returns the value of a metric without labels.
+func (p *member) metric(ctx context.Context, name string) (float64, error) {
+	resp, err := p.RoundTrip(ctx, http.MethodGet, "/v1/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+		if value, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
+			return strconv.ParseFloat(value, 64)
+		}
+	}
+	return 0, fmt.Errorf("%s does not report %s", p, name)
 }
 
 // waitStarted waits until the node has opened its data and answers requests. It need not have reached any peer.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -94,25 +92,11 @@ func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 	if leader == nil {
 		return errors.New("there is no leader")
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, leader.URL+"/v1/metrics", nil)
-	if err != nil {
-		return err
+	has, err := leader.metric(ctx, "kissvdb_backup_offset")
+	if err == nil && uint64(has) < offset {
+		return fmt.Errorf("the backup is at offset %.0f, want %d", has, offset)
 	}
-	req.Header.Set("Authorization", "Bearer "+apiKey)
-	resp, err := leader.HTTP.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
-		if value, ok := strings.CutPrefix(lines.Text(), "kissvdb_backup_offset "); ok {
-			if has, err := strconv.ParseFloat(value, 64); err != nil || uint64(has) < offset {
-				return fmt.Errorf("the backup is at offset %s, want %d", value, offset)
-			}
-			return nil
-		}
-	}
-	return errors.New("the leader reports no backup offset")
+	return err
 }
 
 // restore creates a new cluster from the backup at source. If source is empty, it restores from the data

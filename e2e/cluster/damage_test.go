@@ -99,6 +99,46 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	}
 }
 
+// TestBackupFindsDamage flips a bit in an entry that a snapshot covers, which a node does not read to become ready.
+// When the node leads and backs up that entry, it must stop serving, and must then recover.
+func TestBackupFindsDamage(t *testing.T) {
+	t.Parallel()
+	wholeLog := harness.SmallLogs()
+	wholeLog.Hooks = func(_ string, h *node.Hooks) { h.SnapshotEntries = harness.SnapshotEntries }
+	c := harness.Start(t, 3, wholeLog)
+	n := c.Followers()[0]
+	offset := n.MustSet("k", "easy to find")
+	c.WaitFor("a snapshot", func() error {
+		if n.MustSet("filler", "v"); len(glob(n, "raft", "snapshots", "*[0-9]", "meta.json")) == 0 {
+			return harness.ErrNotYet
+		}
+		return nil
+	})
+	n.Stop()
+	flipBit(t, glob(n, "raft", "log", "*.wal")[0], "easy to find")
+	n.Config.Backup.To.Name, n.Config.Backup.Interval = t.TempDir()+"/", time.Hour
+	n.Restart()
+	c.WaitFor("the node to lead and to stop", func() error {
+		select {
+		case err := <-n.Node.Fatal():
+			if !errors.Is(err, integrity.ErrDamaged) {
+				t.Errorf("the node stopped with %v", err)
+			}
+			return nil
+		default:
+			_, err := n.Do(c.Context(), http.MethodPost, "/v1/cluster/leader", map[string]string{"id": n.ID}, nil)
+			return errors.Join(err, harness.ErrNotYet)
+		}
+	})
+	if _, _, err := n.Get(c.Context(), "k", ""); err == nil || !strings.Contains(err.Error(), "cannot trust its data") {
+		t.Errorf("a read got %v; want a refusal", err)
+	}
+	n.Stop()
+	n.Restart()
+	harness.WaitReadyz(t, n.Client, true, "")
+	n.Expect("k", "easy to find", offset)
+}
+
 // TestTornLogIsNoMajority checks that a node that has lost the end of its log does not help to elect a
 // leader that lacks the lost entries.
 func TestTornLogIsNoMajority(t *testing.T) {
