@@ -1,8 +1,8 @@
 """The SQLAlchemy dialect: SQLite's, over `kissvdb.dbapi`.
 
-    create_engine("kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917&tls=true")
+    create_engine("kissvdb://:API_KEY@a:9917?host=b:9917,c:9917&tls=true")
 
-`create_async_engine` takes the same URLs.
+`create_async_engine` takes the same URLs. The scheme may also be sqlite+kissvdb://.
 """
 
 from __future__ import annotations
@@ -14,19 +14,21 @@ from importlib import metadata
 from types import ModuleType
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from sqlalchemy import exc, util
+from sqlalchemy import __version__, exc, util
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
 
 from . import dbapi
+from .sqlalchemy_connection import Connection
 from .sqlalchemy_pages import page_size
 from .sync.client import Client
 
 DEFAULT_PORT = 9917
 RESERVED_TABLE = "_kissvdb"  # an internal table that nodes of version 0.3 do not hide
 
-_USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917"
+_USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917,c:9917"
 _PAGE_SIZE = "insertmanyvalues_page_size"
+_REGISTERS_FLOOR = not __version__.startswith("1.")
 
 # The parameters of a URL that are arguments of connect.
 _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
@@ -50,7 +52,10 @@ _LEVELS = {
 
 
 class Compiler(SQLiteCompiler):
-    """Marks the statements that need the write lock: SELECT FOR UPDATE and SAVEPOINT."""
+    """Marks the statements that need the write lock: SELECT FOR UPDATE and SAVEPOINT.
+
+    It also makes floor return an integer, like the function that SQLite's dialect registers.
+    """
 
     locks = False
 
@@ -61,6 +66,14 @@ class Compiler(SQLiteCompiler):
     def visit_savepoint(self, savepoint: Any, **options: Any) -> Any:
         self.locks = True  # Outside a transaction, releasing the savepoint would commit.
         return super().visit_savepoint(savepoint, **options)
+
+    def visit_floor_func(self, function: Any, **options: Any) -> str:
+        call = f"floor{self.function_argspec(function, **options)}"
+        return _as_integer(call) if _REGISTERS_FLOOR else call
+
+    def visit_floordiv_binary(self, binary: Any, operator: Any, **options: Any) -> str:
+        text: str = super().visit_floordiv_binary(binary, operator, **options)
+        return _as_integer(text) if text.startswith("FLOOR(") else text
 
 
 class ExecutionContext(SQLiteExecutionContext):
@@ -118,7 +131,7 @@ class Dialect(SQLiteDialect):
     execution_ctx_cls = ExecutionContext
 
     _client_class: Callable[..., Any] = Client
-    _connection_class = dbapi.Connection
+    _connection_class = Connection
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
@@ -141,8 +154,9 @@ class Dialect(SQLiteDialect):
     def create_connect_args(self, url: Any) -> Tuple[List[Any], Dict[str, Any]]:
         query = dict(url.query)
         hosts = [_authority(url.host, url.port)] if url.host else []
-        hosts += [_parse_host(host) for host in util.to_list(query.pop("host", []))]
-        if not hosts or url.database or url.username and not url.password:
+        for others in util.to_list(query.pop("host", [])):
+            hosts += map(_parse_host, others.split(","))
+        if not hosts or url.database not in (None, "", "main") or url.username and not url.password:
             raise exc.ArgumentError(_USAGE)
         ca = query.pop("ca", None)
         scheme = "https" if util.asbool(query.pop("tls", bool(ca))) else "http"
@@ -215,6 +229,11 @@ class Dialect(SQLiteDialect):
     def get_table_names(self, connection: Any, *args: Any, **options: Any) -> List[str]:
         names = super().get_table_names(connection, *args, **options)
         return [name for name in names if name != RESERVED_TABLE]
+
+
+def _as_integer(whole: str) -> str:
+    """Convert a whole number. Unlike a cast to INTEGER, this keeps one that is too large."""
+    return f"CAST(nullif(quote({whole}), 'NULL') AS NUMERIC)"
 
 
 def _unwrap(connection: Any) -> Any:

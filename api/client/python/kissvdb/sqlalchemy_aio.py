@@ -17,7 +17,7 @@ from greenlet import getcurrent
 from sqlalchemy import exc, pool
 from sqlalchemy.util import await_only, greenlet_spawn
 
-from . import dbapi
+from . import dbapi, sqlalchemy_connection
 from .aio.client import AsyncClient
 from .dbapi.runner import Runner
 from .scope import call_in
@@ -70,7 +70,7 @@ class Cursor(dbapi.Cursor):
         """Do nothing, because the rows are in memory. SQLAlchemy requires this method."""
 
 
-class Connection(dbapi.Connection):
+class Connection(sqlalchemy_connection.Connection):
     """A connection whose methods must be called in one of SQLAlchemy's greenlets."""
 
     _runner: TaskRunner

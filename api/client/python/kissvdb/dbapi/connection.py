@@ -17,6 +17,7 @@ from ..sync.client import Client
 from .cursor import Cursor, RowFactory
 from .functions import Functions
 from .limits import LIMITS
+from .parse import Statement
 from .runner import Runner
 from .session import LEGACY_TRANSACTION_CONTROL, Session
 from .values import translate
@@ -105,6 +106,11 @@ class Connection:
     def _check(self) -> None:
         if self._closed:
             raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+    def _prepare(self, statement: Statement) -> Statement:
+        """Return the statement to run for the program's statement, or raise a refusal."""
+        self._functions.check(statement)
+        return statement
 
     @contextmanager
     def _use(self) -> Iterator[Session]:

@@ -119,8 +119,7 @@ class Cursor:
     def execute(self, sql: str, parameters: Any = ()) -> Cursor:
         """Run a statement, with a sequence of parameters for ? or a mapping for :name."""
         with self._start() as session:
-            statement = parse(sql)
-            self.connection._functions.check(statement)
+            statement = self.connection._prepare(parse(sql))
             result = session.execute(statement, bind(statement, parameters))
             if statement.verb:
                 self.lastrowid = session.last_rowid
@@ -143,8 +142,7 @@ class Cursor:
     def executemany(self, sql: str, parameters: Iterable[Any]) -> Cursor:
         """Run a statement that writes once for each element of `parameters`."""
         with self._start() as session:
-            statement = parse(sql)
-            self.connection._functions.check(statement)
+            statement = self.connection._prepare(parse(sql))
             if not statement.is_dml and statement.verb != "WITH":
                 raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
             session.begin_implicitly(statement)
@@ -159,8 +157,7 @@ class Cursor:
         with self._start() as session, _Batch(session) as batch:
             if session.autocommit == LEGACY_TRANSACTION_CONTROL:
                 session.commit()
-            for statement in split(script):
-                self.connection._functions.check(statement)
+            for statement in map(self.connection._prepare, split(script)):
                 body = {"sql": statement.sql}
                 if statement.is_dml:
                     if not session.autocommit:

@@ -87,6 +87,11 @@ def all_tokens(sql: str) -> List[str]:
     return [token for token in _TOKEN.findall(sql) if token]
 
 
+def token_starts(sql: str) -> List[int]:
+    """Return the position of each token that `all_tokens` returns."""
+    return [match.start() for match in _TOKEN.finditer(sql) if match[1]]
+
+
 def _in_trigger(tokens: List[str]) -> bool:
     """Report whether the tokens begin a trigger, whose body ends with "; END"."""
     begins = _TRIGGER.match(" ".join(tokens[:6]).upper())

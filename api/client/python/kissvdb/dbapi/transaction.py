@@ -22,6 +22,9 @@ PINGS_PER_TIMEOUT = 8
 # The codes of the limits on time, memory and size. Exceeding one can end a transaction.
 _LIMITS = {"SQLITE_FULL", "SQLITE_INTERRUPT", "SQLITE_NOMEM", "SQLITE_TOOBIG"}
 
+_ROLLED_BACK = "the transaction is rolled back"  # how the nodes report that one has grown too large
+_WRITE_LESS = '; commit in parts, or use autocommit (isolation_level="AUTOCOMMIT" in SQLAlchemy)'
+
 
 class Transaction:
     """Keeps a transaction open while its connection is busy, and explains why it has ended."""
@@ -92,6 +95,8 @@ class Transaction:
         try:
             return self._runner.run(request)
         except Error as error:
+            if error.code == "payload_too_large" and error.message.startswith(_ROLLED_BACK):
+                error.message += _WRITE_LESS
             if error.code != "transaction_ended":
                 self._refusal = error
                 raise
