@@ -302,6 +302,35 @@ func TestUploadsSurviveKills(t *testing.T) {
 type slowLink struct {
 	full      atomic.Pointer[string] // the host to which a file is moving
 	transfers atomic.Int64
+	movedAt   atomic.Pointer[time.Time]
+	stalled   atomic.Bool // whether the machine has kept the link silent for so long that a client may give up on it
+}
+
+// maxSilence is less than the time after which the clients probe a silent node.
+const maxSilence = 400 * time.Millisecond
+
+// moved records that the link is working, or that the call has begun or ended.
+func (l *slowLink) moved() {
+	if last := l.movedAt.Swap(new(time.Now())); last != nil && time.Since(*last) > maxSilence {
+		l.stalled.Store(true)
+	}
+}
+
+// overSlowLink requires that a call over a new link succeeds. It is repeated only if the link has stalled, because
+// a client rightly leaves a node that is silent and does not answer its probe.
+func overSlowLink(t *testing.T, call func(*slowLink) error) {
+	t.Helper()
+	for repetitions := 0; ; repetitions++ {
+		var link slowLink
+		link.moved()
+		err := call(&link)
+		link.moved()
+		if err == nil || !link.stalled.Load() || repetitions == 4 {
+			must(t, err)
+			return
+		}
+		t.Logf("the link has stalled: %v", err)
+	}
 }
 
 func (l *slowLink) intercept(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
@@ -328,7 +357,10 @@ func (l *slowLink) intercept(w http.ResponseWriter, r *http.Request, gateway htt
 func (l *slowLink) carry(to io.Writer, from io.Reader, host string, size int64) {
 	l.full.Store(&host)
 	defer l.full.Store(nil)
-	for range time.Tick(30 * time.Millisecond) {
+	// The link catches up after a delay. Clients allow only five seconds for what their buffers have taken.
+	for due := time.Now(); ; due = due.Add(30 * time.Millisecond) {
+		<-time.After(time.Until(due))
+		l.moved()
 		if _, err := io.CopyN(to, from, size/100); err != nil {
 			return
 		}
@@ -340,33 +372,44 @@ func TestSlowTransfers(t *testing.T) {
 	testenv.Long(t)
 	withFiles(t, 3, func(t *testing.T, s *suite) {
 		must(t, s.call(&step{Call: "open", Args: object{"token": annsToken(), "retry_ms": 2000}}))
-		photo := newSample("photo", 1_500_000)
-		for _, call := range []*step{photo.upload(), photo.download()} {
-			var link slowLink
+		inOneAttempt := func(link *slowLink, call *step) error {
 			s.nodes.locked(func() { s.nodes.intercept = link.intercept })
-			must(t, s.call(call))
-			if n := link.transfers.Load(); n != 1 {
-				t.Errorf("the %s took %d attempts", call.Call, n)
+			err := s.call(call)
+			if n := link.transfers.Load(); err == nil && n != 1 {
+				return fmt.Errorf("the %s took %d attempts", call.Call, n)
 			}
+			return err
 		}
+		var photo sample
+		overSlowLink(t, func(link *slowLink) error {
+			photo = newSample(photo.id+"p", 1_500_000) // A repetition needs another id.
+			return inOneAttempt(link, photo.upload())
+		})
+		overSlowLink(t, func(link *slowLink) error { return inOneAttempt(link, photo.download()) })
 
 		// The time of a slow attempt does not count toward the retry period.
-		s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
-			body := copyHeader(w, r, gateway)
-			new(slowLink).carry(w, bytes.NewReader(body[1:]), r.Host, int64(len(body)))
-		}, passOn)
-		must(t, s.call(photo.download()))
+		overSlowLink(t, func(link *slowLink) error {
+			s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+				body := copyHeader(w, r, gateway)
+				link.carry(w, bytes.NewReader(body[1:]), r.Host, int64(len(body)))
+			}, passOn)
+			return s.call(photo.download())
+		})
 
 		// The bytes arrive in bursts that are further apart than the retry period.
 		must(t, s.call(&step{Call: "open", Args: object{"token": annsToken(), "retry_ms": 1000}}))
-		s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
-			body := copyHeader(w, r, gateway)
-			bursts := time.Tick(1500 * time.Millisecond)
-			_, _ = w.Write(body[:len(body)/2])
-			<-bursts
-			_, _ = w.Write(body[len(body)/2:])
+		overSlowLink(t, func(link *slowLink) error {
+			s.nodes.interceptFiles(func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+				body := copyHeader(w, r, gateway)
+				_, _ = w.Write(body[:len(body)/2])
+				ticks := time.Tick(100 * time.Millisecond)
+				for first := time.Now(); time.Since(first) < 1500*time.Millisecond; <-ticks {
+					link.moved() // This pause is deliberate.
+				}
+				_, _ = w.Write(body[len(body)/2:])
+			})
+			return s.call(photo.download())
 		})
-		must(t, s.call(photo.download()))
 	})
 }
 

@@ -304,14 +304,16 @@ const tests = {
 
   async 'a query that becomes forbidden does not pass the next user to its neighbors'() {
     let token = tokenOf('ann');
-    const db = connect({ key: () => token }), [leaving, ...anns] = times(10, () => watch(db.live('CALL me'))).reverse();
+    const db = connect({ key: () => token }), anns = times(10, i => watch(db.live('CALL me', { i })));
     await started(loops);
     const withdrawn = watch(db.live('CALL withdrawn'));
     await started([withdrawn]);
     token = tokenOf('bob');
     intercept = request => (asksFor(request, 'CALL withdrawn') ? refuse(403, 'forbidden') : undefined);
-    await leaving.stop();
-    await eventually(() => withdrawn.error && openStatements() === anns.length);
+    // The query has joined whichever connection was quickest to open. It is reopened when a neighbor leaves.
+    const { statements } = [...open].find(request => asksFor(request, 'CALL withdrawn'));
+    await anns[statements.find(({ sql }) => sql === 'CALL me').params.i].stop();
+    await eventually(() => withdrawn.error && openStatements() === anns.length - 1);
     deepEqual(sent.filter(request => request.token === `Bearer ${token}` && request.statements.length > 1), []);
   },
 
