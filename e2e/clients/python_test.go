@@ -37,6 +37,7 @@ func TestNumPy(t *testing.T) {
 func runUnittest(t *testing.T, nodes int, python string, modules ...string) {
 	cluster := clienttest.Start(t, nodes, clienttest.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
+		API:  withLargeBodies,
 		// These tests inject no faults, and some expect the error of a first attempt. If the load of other tests
 		// caused an election, the client would repeat a request, and could get a different error.
 		Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 5 * time.Second },
