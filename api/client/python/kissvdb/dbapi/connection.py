@@ -132,6 +132,20 @@ class Connection:
         with self._use() as session, self._statements.using(options):
             yield session
 
+    @contextmanager
+    def _patiently(self, seconds: float) -> Iterator[None]:
+        """Let the transactions of a block idle, and its statements run for at least some time."""
+        options, busy_timeout = self._options, self._statements.busy_timeout
+        # Otherwise, the wait for the write lock would be as long as a statement may run.
+        self._statements.busy_timeout = self._statements.lock_wait()
+        self._options = replace(options, statement_timeout=max(options.statement_timeout, seconds))
+        self._session.calls += 1
+        try:
+            yield
+        finally:
+            self._session.calls -= 1
+            self._options, self._statements.busy_timeout = options, busy_timeout
+
     @property
     def isolation_level(self) -> Optional[str]:
         """The mode of implicit transactions, or None if they are disabled."""
