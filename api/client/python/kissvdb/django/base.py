@@ -1,0 +1,164 @@
+"""The classes of the backend. Django loads them from the module with this name."""
+
+import sqlite3
+import sys
+from contextlib import ExitStack, closing
+from typing import Any, Iterable, Mapping, Optional, Sequence
+
+from django.db.backends.sqlite3 import base, client, features, operations, schema
+from django.utils.asyncio import async_unsafe
+
+from .. import dbapi
+from ..dbapi.parse import parse
+from ..sqlalchemy_pages import page_size
+from .creation import DatabaseCreation
+from .expand import MENTION, expand
+from .settings import DRIVER_OPTIONS, Settings, cluster_of, test_cluster
+
+PATIENCE = 24 * 3600  # the seconds that a migration or a test may take
+
+_REFERRERS = """WITH found(name) AS (SELECT %s UNION
+    SELECT s.name FROM found, sqlite_master s, pragma_foreign_key_list(s.name) k
+    WHERE s.type = 'table' AND k."table" = found.name COLLATE NOCASE) SELECT name FROM found"""
+
+
+class DatabaseFeatures(features.DatabaseFeatures):
+    # Django derives these from Python's own SQLite, or probes them with the write lock.
+    can_alter_table_drop_column = can_return_columns_from_insert = True
+    supports_aggregate_order_by_clause = supports_json_field = True
+    supports_uuid7_function = False
+    max_query_params = 999  # It limits only batches, whose work in bulk_update is quadratic.
+
+
+class DatabaseClient(client.DatabaseClient):
+    executable_name = "kissvdb"
+
+    @classmethod
+    def settings_to_cmd_args_env(cls, settings_dict: Settings, parameters: list[str]) -> Any:
+        return [cls.executable_name, "sql", *parameters], cluster_of(settings_dict).environment()
+
+
+class DatabaseOperations(operations.DatabaseOperations):
+    def bulk_batch_size(self, fields: Sequence[Any], objs: Sequence[Any]) -> int:
+        """Return a number of objects whose values fit into one request."""
+        names = [getattr(field, "attname", field) for field in fields]
+        rows = [[_content(obj, name) for name in names] for obj in objs]
+        size: int = super().bulk_batch_size(fields, objs)
+        return page_size(rows, size, ()) if rows and size else size
+
+    def regex_lookup(self, lookup_type: str) -> str:
+        return f"django_regexp(%s, %s, '{lookup_type}')"
+
+    def _references_graph(self, table: str) -> list[str]:
+        return [name for name, in self.connection.cursor().execute(_REFERRERS, [table])]
+
+    def _quote_params_for_last_executed_query(self, params: Sequence[Any]) -> Any:
+        """Quote parameters for the log in Python's own SQLite, which saves a request."""
+        with closing(sqlite3.connect(":memory:")) as local:
+            return tuple(local.execute("SELECT quote(?)", [p]).fetchone()[0] for p in params)
+
+
+def _content(obj: object, name: str) -> object:
+    """Return a text or blob of about the size of a field's value, without loading anything."""
+    value = getattr(obj, "__dict__", {}).get(name)
+    if isinstance(value, (dict, list)):
+        return ascii(value)
+    return value if isinstance(value, (str, bytes, bytearray, memoryview)) else None
+
+
+class DatabaseSchemaEditor(schema.DatabaseSchemaEditor):
+    def __enter__(self) -> Any:
+        self.connection.ensure_connection()
+        with ExitStack() as stack:
+            stack.enter_context(self.connection.connection._patiently(PATIENCE))
+            stack.callback(self.connection.enable_constraint_checking)
+            super().__enter__()
+            if self.atomic_migration:
+                stack.push(self.atomic)
+            self._stack = stack.pop_all()
+        return self
+
+    def __exit__(self, kind: Any, error: Any, traceback: Any) -> Any:
+        """End the transaction in any case. Django leaves it open if one of its last steps fails."""
+        if kind:
+            return self._stack.__exit__(kind, error, traceback)
+        with self._stack:
+            self.connection.check_constraints()
+            for sql in self.deferred_sql:
+                self.execute(sql, None)
+
+    def execute(self, sql: Any, params: Any = ()) -> None:
+        super().execute(sql, params)
+        if self.collect_sql:
+            self.collected_sql[-1] = expand(self.collected_sql[-1])[0]
+
+
+class Cursor(dbapi.Cursor):
+    """Takes Django's placeholders and functions."""
+
+    is_for_tests = False
+
+    def execute(self, sql: str, parameters: Any = None) -> dbapi.Cursor:
+        sql = self._prepare(sql, parameters)
+        return super().execute(*expand(sql, () if parameters is None else parameters))
+
+    def executemany(self, sql: str, parameters: Iterable[Any]) -> dbapi.Cursor:
+        rows = list(parameters)
+        if not MENTION.search(sql):
+            return super().executemany(self._prepare(sql, rows[0] if rows else ()), rows)
+        self.rowcount = sum(self.execute(sql, row).rowcount for row in rows)
+        return self
+
+    def executescript(self, script: str) -> dbapi.Cursor:
+        self._prepare("", None)
+        return super().executescript(expand(script)[0])
+
+    def _prepare(self, sql: str, parameters: Any) -> str:
+        """Convert the placeholders. In a test run, refuse to write to the configured cluster."""
+        state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
+        if hasattr(state, "saved_data") and not self.is_for_tests and parse(sql).verb != "SELECT":
+            remedy = "derive it from django.test.TestCase, and list the alias in its databases"
+            raise dbapi.ProgrammingError(f"a test must not change the cluster in NAME: {remedy}")
+        names = list(parameters) if isinstance(parameters, Mapping) else None
+        convert = base.SQLiteCursorWrapper.convert_query
+        return sql if parameters is None else str(convert(None, sql, param_names=names))
+
+
+class DatabaseWrapper(base.DatabaseWrapper):
+    """Its vendor stays "sqlite", so that Django and other packages write SQL for SQLite."""
+
+    display_name = "KissVDB"
+    operators = {k: v for k, v in base.DatabaseWrapper.operators.items() if "regex" not in k}
+    transaction_mode: Optional[str]
+
+    Database = dbapi
+    SchemaEditorClass = DatabaseSchemaEditor
+    client_class = DatabaseClient
+    creation_class = DatabaseCreation
+    features_class = DatabaseFeatures
+    ops_class = DatabaseOperations
+
+    def get_connection_params(self) -> Settings:
+        cluster, params = cluster_of(self.settings_dict), super().get_connection_params()
+        # A deferred transaction fails at its first write if another one has written meanwhile.
+        self.transaction_mode = self.transaction_mode or "IMMEDIATE"
+        options = {name: params[name] for name in params.keys() & {"detect_types", *DRIVER_OPTIONS}}
+        return {"endpoints": cluster.client(), **options}
+
+    @async_unsafe
+    def get_new_connection(self, conn_params: Settings) -> dbapi.Connection:
+        connection = dbapi.connect(**conn_params)
+        self._is_for_tests, self._patience = bool(test_cluster(self.settings_dict)), ExitStack()
+        if self._is_for_tests:  # A TestCase is one transaction, even while a debugger holds it.
+            self._patience.enter_context(connection._patiently(PATIENCE))
+        for statement in ("PRAGMA foreign_keys = ON", *self.init_commands):
+            connection.execute(statement)
+        return connection
+
+    def create_cursor(self, name: Optional[str] = None) -> Cursor:
+        cursor = Cursor(self.connection)
+        cursor.is_for_tests = self._is_for_tests
+        return cursor
+
+    def is_in_memory_db(self) -> bool:
+        return False  # Even a node in memory outlasts its connections.

@@ -1,0 +1,104 @@
+"""Replaces the calls of Django's Python functions, which the nodes cannot run, by plain SQL."""
+
+import re
+from inspect import signature
+from typing import Any, Mapping
+
+from ..dbapi import NotSupportedError, OperationalError
+from ..dbapi.parse import _TOKEN, parse, unquote
+from .functions import AGGREGATES, FUNCTIONS, MISSING
+
+_NAMES = {*FUNCTIONS, *AGGREGATES, *MISSING}
+MENTION = re.compile(rf"\b({'|'.join(_NAMES)}|REGEXP)\b(?!\")", re.IGNORECASE)
+_AGGREGATION = "|".join([*AGGREGATES, r"AVG|COUNT|MIN|MAX|\w*SUM|TOTAL|\w*GROUP_\w+|\w+_AGG|OVER"])
+_SIMPLE = re.compile(r'[?:]?[\w.]+|("[^"]*"\.?)+')
+
+
+def expand(sql: str, params: Any = ()) -> tuple[str, Any]:
+    """Return a statement that the nodes can run, and its parameters."""
+    if not MENTION.search(sql):
+        return sql, params
+    expansion = _Expansion(sql, params)
+    sql = expansion.until()
+    if isinstance(params, Mapping) or len(params) != expansion.count:
+        return sql, params
+    return sql, params[: len(parse(sql).parameters)]  # The last ones may have been constants.
+
+
+class _Expansion:
+    """Reads a statement once. Its parameters get numbers, so that they can be repeated."""
+
+    def __init__(self, sql: str, params: Any) -> None:
+        matches = [match for match in _TOKEN.finditer(sql) if match[1]]
+        starts = [0, *(match.end() for match in matches)]
+        self._spaces = [sql[start : match.start()] for start, match in zip(starts, matches)]
+        self._tokens = [*(match[1] for match in matches), ""]
+        self._words = [token.upper() for token in self._tokens]
+        self._params, self._at, self.count = params, 0, 0
+
+    def until(self, *ends: str) -> str:
+        """Return the expanded text up to one of some tokens, outside of any parentheses."""
+        parts = []
+        while self._tokens[self._at] not in ("", *ends):
+            parts += [self._spaces[self._at], self._item()]
+        return "".join(parts)
+
+    def _take(self) -> str:
+        token = self._tokens[self._at]
+        self._at += bool(token)
+        return token
+
+    def _item(self) -> str:
+        before, name, token = self._words[self._at - 1], self._words[self._at], self._take()
+        called = self._tokens[self._at] == "("
+        if token == "(":
+            return f"({self.until(')')}{self._take()}"
+        if token == "?":
+            self.count += 1
+            return f"?{self.count}"
+        if name == "REGEXP" and (not called or before.endswith(('"', "'", ")"))):
+            raise NotSupportedError("REGEXP differs from Python's on KissVDB: use the lookup regex")
+        if name not in _NAMES or not called or before in ("EXISTS", "INTO", "REFERENCES", "TABLE"):
+            return token
+        if name in MISSING:
+            raise NotSupportedError(f"KissVDB has no function {name}: compute the value in Python")
+        return f"(+({self._call(name)}))"  # Like a function's result, this has no affinity.
+
+    def _call(self, name: str) -> str:
+        start, values, clauses = self._at, [], ""
+        while self._take() in ("(", ","):
+            values.append(self.until(",", ")").strip())
+        if name in AGGREGATES:
+            while self._words[self._at] in ("FILTER", "OVER"):
+                clauses += f" {self._take()} {self._item()}"
+            return _fill(AGGREGATES[name], [f"({','.join(values)})", clauses])
+        template = FUNCTIONS[name]
+        if not isinstance(template, str):
+            given = signature(template).bind(*values).arguments.items()
+            template = template(*(k[0] == "_" or self._constant(k, sql) for k, sql in given))
+            values = [sql for key, sql in given if key[0] == "_"]
+        elif {f"${i}" for i, sql in enumerate(values) if sql} != {*re.findall(r"\$\d", template)}:
+            raise OperationalError(f"wrong number of arguments to function {name}()")
+        # A subquery evaluates an argument once, but cannot aggregate or be part of the schema.
+        aggregates = any(re.fullmatch(_AGGREGATION, word) for word in self._words[start : self._at])
+        nest, columns = not aggregates and self._words[0] not in ("CREATE", "ALTER"), []
+        for i, sql in enumerate(values):
+            repeated = template.count(f"${i}") > 1 and not _SIMPLE.fullmatch(sql)
+            if re.search(r"(?i)\brandom(blob)?\(", sql) and (repeated or name == "REVERSE"):
+                raise NotSupportedError(f"KissVDB cannot pass a random value to {name}")
+            columns += [f"{sql} AS _{i}"] if repeated and nest else []
+            values[i] = f"_{i}" if repeated and nest else f"({sql})"
+        body = _fill(template, values)
+        return f"SELECT {body} FROM (SELECT {','.join(columns)})" if columns else body
+
+    def _constant(self, name: str, sql: str) -> Any:
+        match = re.fullmatch(r"\(*(?:\?(\d+)|:(\w+)|((?:'[^']*')+)|NULL)\)*", sql)
+        if not match:
+            raise NotSupportedError(f"KissVDB needs a constant as the {name}, not an expression")
+        if match[1] or match[2]:
+            return self._params[match[2] or int(match[1]) - 1]
+        return match[3] and unquote(match[3])
+
+
+def _fill(template: str, values: list[str]) -> str:
+    return re.sub(r"\$(\d)", lambda match: values[int(match[1])], template)
