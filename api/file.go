@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -34,6 +35,10 @@ func (h *sqlHandlers) uploadFile(w *response, r *request) error {
 	body, err := r.body.read(r.Request)
 	if err != nil {
 		return err
+	}
+	// The body may take any time, so a bearer could otherwise keep a write open beyond the end of its token.
+	if !r.bearer.token.ValidAt(time.Now()) {
+		return fault.New(fault.Unauthorized, "the token has expired during the upload")
 	}
 	call.Bind = func(text string) (iter.Seq[record.SQLStatement], error) {
 		return r.bearer.token.Set().BindUpload(call.Name, text, params, body)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"maps"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/budget"
@@ -313,6 +316,35 @@ func TestUploadEndsOnlyWithoutProgress(t *testing.T) {
 			t.Errorf("status %d", res.StatusCode)
 		}
 	})
+}
+
+// TestUploadCannotOutliveItsToken is a bearer that holds back the end of a body until its token has expired.
+func TestUploadCannotOutliveItsToken(t *testing.T) {
+	t.Parallel()
+	f := newFileFixture(t, nil)
+	user := customer(t, 7, func(c *access.Claims) {
+		useShop(c)
+		c.ExpiresAt = jwt.NewNumericDate(time.Now().Add(3 * time.Second))
+	})
+	conn, err := net.Dial("tcp", f.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprintf(conn, "POST /v1/file/add?name=a HTTP/1.1\r\nHost: a\r\nAuthorization: %s\r\nContent-Length: 2\r\n\r\nx", user["Authorization"])
+	testenv.Eventually(t, "the token has expired", func() bool {
+		return f.do("POST", queryPath, `{"sql":"CALL count"}`, user).status == 401
+	})
+	fmt.Fprint(conn, "x")
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode != 401 {
+		t.Errorf("the upload has the status %d, want 401", res.StatusCode)
+	}
+	f.do("POST", queryPath, `{"sql":"CALL count"}`, fileUser(t, 7, access.Rate{})).has(t, 200, `"n":0`)
 }
 
 func TestUnusualRangesOfFiles(t *testing.T) {

@@ -2771,7 +2771,7 @@ paths:
       description: |
         Works like `CALL name` on `/v1/sql/exec`. The body is the blob `:body`, and its `Content-Type` is the text `:type`, by default
         `application/octet-stream`. The query string cannot set these two. The request times out only if no part of its body
-        arrives for REQUEST_TIMEOUT_SECS.
+        arrives for REQUEST_TIMEOUT_SECS. It gets 401 if the token expires before the body is complete.
 
         The uploads of a bearer with a rate have an account of their own with that rate. An upload waits for its turn, and gets 429
         only if that would take longer than REQUEST_TIMEOUT_SECS, or if 250 uploads of the bearer are open.

@@ -53,7 +53,7 @@ func (c *tokenCache) get(text string) *Token {
 	c.mu.RLock()
 	t := c.tokens[text]
 	c.mu.RUnlock()
-	if t == nil || !t.validAt(time.Now()) {
+	if t == nil || !t.ValidAt(time.Now()) {
 		return nil
 	}
 	return t
@@ -72,7 +72,7 @@ func (c *tokenCache) add(text string, t *Token) {
 func (c *tokenCache) evict() {
 	now, sampled := time.Now(), 0
 	for text, t := range c.tokens {
-		if c.bytes > c.limit || !t.validAt(now) {
+		if c.bytes > c.limit || !t.ValidAt(now) {
 			c.remove(text)
 		}
 		sampled++

@@ -60,7 +60,8 @@ func (t *Token) WhileValid() (context.Context, context.CancelFunc) {
 	return context.WithDeadline(t.keyLifetime(), t.Expires)
 }
 
-func (t *Token) validAt(now time.Time) bool {
+// ValidAt reports whether the token has not expired by now, and its key is still trusted. t must be a verified token.
+func (t *Token) ValidAt(now time.Time) bool {
 	return now.Before(t.Expires) && t.keyLifetime().Err() == nil
 }
 
