@@ -79,10 +79,13 @@ func (c *Status) printJSON(ctx context.Context, out *results.Printer, node *clie
 func printCluster(out *results.Printer, v *client.Cluster) error {
 	if out.Tabular() {
 		fmt.Fprintf(out.Out, "cluster %s, leader %s, term %d, as seen by %s\n\n",
-			v.ID, cmp.Or(v.Leader, "none"), v.Term, v.Node)
+			cmp.Or(v.ID, "none"), cmp.Or(v.Leader, "none"), v.Term, v.Node)
 	}
 	rows := out.Rows("NODE", "ROLE", "VOTER", "REACHABLE", "OFFSET", "LAG", "URL", "PEER ADDRESS", "VERSION")
 	var warnings []string
+	if len(v.Members) == 0 {
+		warnings = append(warnings, v.Node+" is not a member of a cluster yet; its /readyz and its log say what it waits for")
+	}
 	for _, m := range v.Members {
 		offset, lag := out.Absent("-"), out.Absent("-")
 		if m.Reachable {

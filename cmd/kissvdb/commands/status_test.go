@@ -2,11 +2,13 @@ package commands
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestStatusShowsWarnings(t *testing.T) {
@@ -22,6 +24,24 @@ func TestStatusShowsWarnings(t *testing.T) {
 	var out strings.Builder
 	if err := printCluster(&results.Printer{Out: &out, Format: results.Table}, &view); err != nil || !strings.HasSuffix(out.String(), "\nwarning of n2: clock: an hour ahead\n") {
 		t.Errorf("%v\n%s", err, out.String())
+	}
+}
+
+// TestStatusBeforeTheClusterForms asks the first of two nodes, while the second has not started.
+func TestStatusBeforeTheClusterForms(t *testing.T) {
+	t.Parallel()
+	first := freePorts(t, 2)
+	port := fmt.Sprint(first)
+	peers := fmt.Sprintf("n1=127.0.0.1:%d,n2=127.0.0.1:%d", first+1, first+devPortStep+1)
+	start(t, nil, "serve", "--port", port, "--node-id", "n1", "--peers", peers, "--data-dir", t.TempDir())
+	var stdout string
+	testenv.Eventually(t, "the status", func() bool {
+		var code int
+		stdout, _, code = runOnce("status", "--port", port)
+		return code == exitOK
+	})
+	if !strings.HasPrefix(stdout, "cluster none, ") || !strings.Contains(stdout, "\nn1 is not a member of a cluster yet; ") {
+		t.Errorf("got\n%s", stdout)
 	}
 }
 
