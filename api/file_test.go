@@ -122,6 +122,7 @@ func TestRefusedTransfers(t *testing.T) {
 		{"POST add", ann, 400, "needs for :name"},
 		{"POST count", ann, 400, ""},
 		{"POST absent", ann, 403, "no statement"},
+		{"POST CALL%20add?name=a", ann, 403, "a name has only letters"},
 		{"POST add?name=a", key, 403, "statement set"},
 		{"POST add?item=a", listed, 403, "statement set"},
 		{"POST photo?id=1", nil, 401, "missing authorization"},

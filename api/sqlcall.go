@@ -118,7 +118,8 @@ func (g sqlGrant) callListed(name string, params jsontext.Value) (record.SQLStat
 func callSet(set *access.Set, name string, params jsontext.Value) (*node.SQLCall, error) {
 	if !access.IsStatementName(name) {
 		return nil, fault.New(fault.Forbidden,
-			`%q is not the name of a statement: a call is sent as exactly "CALL name"`, wire.Clip(name))
+			"%q is not the name of a statement: a name has only letters, digits and _, and parameters are sent separately",
+			wire.Clip(name))
 	}
 	object, err := callParams(params)
 	if err != nil {

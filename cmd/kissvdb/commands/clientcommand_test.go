@@ -128,6 +128,8 @@ func TestDocuments(t *testing.T) {
 		{args: []string{"doc", "find", "people", "--sort", "-name", "--fields", "name,age", "-o", "csv"}, stdout: "ID,REVISION,name,age\nbob,1,Bob,20\nann,2,Ann,\n"},
 		{args: []string{"doc", "find", "people", "--limit", "1", "--fields", "name"}, stdout: "ann\t2\t{\"name\":\"Ann\"}\n"},
 		{args: []string{"doc", "find", "people", "--count"}, stdout: "2\n"},
+		{args: []string{"doc", "search", "doc/people", "Ann"}, code: exitError, stderr: `kissvdb: invalid_argument: collection "doc/people" ` +
+			"is not a valid name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot; name the collection without doc/\n"},
 		{args: []string{"doc", "find", "people", `{"age":1}`}},
 		{args: []string{"doc", "del", "people", "--filter", `{"age":1}`}, stdout: "0 documents deleted\n"},
 		{args: []string{"doc", "find", "peple", "--count"}, stdout: "0\n"},

@@ -23,11 +23,17 @@ var hints = map[client.Code]string{
 }
 
 // unknownCall matches the refusals of a call whose text is not in the database, which no other token would help.
-var unknownCall = regexp.MustCompile(`the set ".*" has no statement |there is no set "`)
+var unknownCall = regexp.MustCompile(`the set ".*" has no statement |there is no set "|is not the name of a statement`)
+
+// resourceAsCollection matches the refusal of a collection that is named as in import and export, such as doc/books.
+var resourceAsCollection = regexp.MustCompile(`^collection "(doc/|vector/).* is not a valid name`)
 
 func hintFor(refused *client.Error) string {
 	if refused.Code == client.ErrForbidden && unknownCall.MatchString(refused.Message) {
 		return "check the name, and that kissvdb deploy has stored the statement"
+	}
+	if match := resourceAsCollection.FindStringSubmatch(refused.Message); match != nil {
+		return "name the collection without " + match[1]
 	}
 	return hints[refused.Code]
 }

@@ -46,6 +46,8 @@ func TestSQLWithoutKey(t *testing.T) {
 		{args: append(each(`{"list":[1]}`), "--api-key", token), stdout: "1\n"},
 		{args: []string{"sql", "CALL totls", "--api-key", token}, code: exitError, stderr: `kissvdb: forbidden: the set "app" has no ` +
 			`statement "totls"; check the name, and that kissvdb deploy has stored the statement`},
+		{args: []string{"sql", "CALL each(1)", "--api-key", token}, code: exitError, stderr: `kissvdb: forbidden: "each(1)" is not the name ` +
+			"of a statement: a name has only letters, digits and _, and parameters are sent separately; check the name"},
 		{args: []string{"sql", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: no public query has this name"},
 		{args: []string{"sql", "--live", "CALL refuse"}, code: exitError, stderr: "kissvdb: unauthorized: "},
 	} {
