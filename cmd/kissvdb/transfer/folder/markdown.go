@@ -2,7 +2,6 @@ package folder
 
 import (
 	"bytes"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/yuin/goldmark/text"
 	"github.com/yuin/goldmark/util"
 	"golang.org/x/net/html"
+	"golang.org/x/net/html/atom"
 )
 
 // markdown reads CommonMark, except that Markdown goes on within HTML, as in MDX.
@@ -60,18 +60,20 @@ func markdownTitle(body string) string {
 			_ = markdown.Renderer().Render(&page, source, block) // A buffer cannot fail.
 		}
 	}
-	return firstH1(&page)
+	return firstH1(page.String())
 }
 
 // firstH1 returns the text of the first h1 element of a page that has any.
-func firstH1(page io.Reader) string {
+func firstH1(page string) string {
 	var (
 		heading           strings.Builder
 		inHeading, inCode bool
 	)
-	tokens := html.NewTokenizer(page)
+	closed := closedElements(page)
+	tokens := html.NewTokenizer(strings.NewReader(page))
 	for tokens.Next() != html.ErrorToken {
 		tokens.NextIsNotRawText() // A text may mention a tag such as <title> without closing it.
+		raw := string(tokens.Raw())
 		switch token := tokens.Token(); {
 		case token.Type == html.TextToken && inCode:
 			heading.WriteString(shieldCode(token.Data))
@@ -90,9 +92,29 @@ func firstH1(page io.Reader) string {
 				return title
 			}
 			inHeading = false
+		case inHeading && isPlaceholder(raw, closed):
+			heading.WriteString(raw)
 		}
 	}
 	return ""
+}
+
+// bareTag matches a tag without attributes, and endTag captures the name of an end tag.
+var bareTag, endTag = regexp.MustCompile(`^<\w+>$`), regexp.MustCompile(`</(\w+)`)
+
+// closedElements returns the names in the end tags of a page.
+func closedElements(page string) map[string]bool {
+	closed := map[string]bool{}
+	for _, match := range endTag.FindAllStringSubmatch(page, -1) {
+		closed[match[1]] = true
+	}
+	return closed
+}
+
+// isPlaceholder reports whether a tag is text, as in Vec<T>. That is so if HTML lacks its name and nothing closes it.
+func isPlaceholder(tag string, closed map[string]bool) bool {
+	name := strings.Trim(tag, "<>")
+	return bareTag.MatchString(tag) && atom.Lookup([]byte(name)) == 0 && !closed[name]
 }
 
 // shieldCode puts a NUL after each character of code, so that no part of it looks like markup. Texts have no NULs of

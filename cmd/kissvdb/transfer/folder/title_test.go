@@ -176,7 +176,10 @@ func TestTitleOfMarkdownHasNoMarkup(t *testing.T) {
 		"# `[[a]]` or `{#b}`":            "[[a]] or {#b}",
 		"# [Seals][s]\n\n[s]: seals.md":  "Seals",
 	}
-	for _, plain := range []string{"max_id_len", "GET /users/{id}", "a == b == c", "std::io::Read", "[Draft] 2 * 3", "Größe: 10:30:00"} {
+	for _, plain := range []string{
+		"max_id_len", "GET /users/{id}", "a == b == c", "std::io::Read", "[Draft] 2 * 3", "Größe: 10:30:00",
+		"Vec<T>", "Option<Box<U>>", "Result<T, E>", "List<Object>", "import <file>",
+	} {
 		titles["# "+plain] = plain
 	}
 	for _, heading := range []string{
@@ -185,6 +188,7 @@ func TestTitleOfMarkdownHasNoMarkup(t *testing.T) {
 		"<a name=\"seals\"></a>Seals", "Seals[¶](#seals)", "Seals <!-- omit in toc -->", "Seals <Badge text=\"beta\" />",
 		"**Seals**", "_Seals_", "~~Seals~~", "==Seals==", "`Seals` {#seals}", "[Seals](a_(b).md)", "[[Seals]]", "[[parts|Seals]]",
 		"Seals [![build](a.svg)](b)", "Seals[^1]", ":material-seal: Seals", "Seals {{< badge >}}",
+		"<Mark>Seals</Mark>", "Seals <Badge/>", "<center>Seals", "Se<wbr>als",
 	} {
 		titles["# "+heading] = "Seals"
 	}
