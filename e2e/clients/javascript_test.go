@@ -27,7 +27,7 @@ func TestConsoleScript(t *testing.T) {
 func TestJavaScriptAlone(t *testing.T) {
 	t.Parallel()
 	needNode(t)
-	for _, name := range []string{"file", "latency", "overload", "page", "patience", "sse", "stale", "tokens"} {
+	for _, name := range []string{"file", "latency", "overload", "page", "patience", "rebuild", "sse", "stale", "tokens"} {
 		t.Run(name, func(t *testing.T) {
 			if name == "file" || name == "overload" || name == "stale" {
 				testenv.Long(t)

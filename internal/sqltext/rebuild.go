@@ -166,15 +166,20 @@ func (s *Statement) sources() (names []string) {
 		case "FROM", "SELECT", "VALUES", "WHERE", "GROUP", "ORDER":
 			inFrom[depth] = word == "FROM"
 		case "(":
-			inFrom = append(inFrom, inFrom[depth])
+			inFrom = append(inFrom, inFrom[depth] && s.precedesTable(i-1))
 		case ")":
 			inFrom = inFrom[:max(depth, 1)]
 		}
-		if inFrom[len(inFrom)-1] && slices.Contains([]string{"FROM", "JOIN", ",", "("}, s.Word(i)) {
+		if inFrom[len(inFrom)-1] && s.precedesTable(i) {
 			names = append(names, s.tableAt(i+1))
 		}
 	}
 	return names
+}
+
+// precedesTable reports whether a table follows token i of a FROM clause. A parenthesis after any other token holds values.
+func (s *Statement) precedesTable(i int) bool {
+	return slices.Contains([]string{"FROM", "JOIN", ",", "("}, s.Word(i))
 }
 
 // tableAt returns the name that begins at token i, without its schema and without IF [NOT] EXISTS.

@@ -115,6 +115,8 @@ const TOKEN =
 const QUERY_VERBS = ['SELECT', 'VALUES', 'EXPLAIN'];
 const INSERT_VERBS = ['INSERT', 'REPLACE'];
 const CONTROL_VERBS = ['BEGIN', 'COMMIT', 'END', 'ROLLBACK', 'SAVEPOINT', 'RELEASE'];
+/** The tokens of a FROM clause that a table follows. A parenthesis after any other token holds values. */
+const BEFORE_TABLE = ['FROM', 'JOIN', ',', '('];
 const COUNTERS = ['LAST_INSERT_ROWID', 'CHANGES', 'TOTAL_CHANGES'];
 const MENTIONS_COUNTER = new RegExp(COUNTERS.join('|'), 'i');
 
@@ -131,7 +133,7 @@ class Lexer {
     TOKEN.lastIndex = this.at;
     for (let match; (match = TOKEN.exec(this.text));) {
       this.at = TOKEN.lastIndex;
-      if (!match[1]) return match[0].replace(/[a-z]+/g, letters => letters.toUpperCase());
+      if (!match[1]) return match[0].replace(/[a-z][ -~]*/g, ascii => ascii.toUpperCase());
     }
     return '';
   }
@@ -206,7 +208,7 @@ const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1).replaceAll(
 /** Describes a write that creates, fills, renames or drops a table. For any other write, all parts are empty.
  *  @param {{words: string[], body: {sql: string}}} write */
 function parseChange({ words: [verb], body: { sql } }) {
-  const tokens = /TABLE|FROM/i.test(sql) ? new Lexer(sql).rest() : [];
+  const tokens = /\b(TABLE|FROM)\b/i.test(sql) ? new Lexer(sql).rest() : [];
   const words = tokens.filter(token => !['IF', 'NOT', 'EXISTS', ';'].includes(token));
   const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
   const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
@@ -214,10 +216,10 @@ function parseChange({ words: [verb], body: { sql } }) {
   const newName = words.at(-3) === 'RENAME' && words.at(-2) === 'TO' ? nameAt(words.length - 1) : '';
   const inFrom = [false]; // for each open parenthesis, innermost first, whether its current clause is FROM
   const sources = words.flatMap((word, i) => {
-    if (word === '(') inFrom.unshift(inFrom[0]);
+    if (word === '(') inFrom.unshift(inFrom[0] && BEFORE_TABLE.includes(words[i - 1]));
     if (word === ')') inFrom.shift();
     if (['FROM', 'SELECT', 'VALUES', 'WHERE', 'GROUP', 'ORDER'].includes(word)) inFrom[0] = word === 'FROM';
-    return inFrom[0] && ['FROM', 'JOIN', ',', '('].includes(word) ? [nameAt(i + 1)] : [];
+    return inFrom[0] && BEFORE_TABLE.includes(word) ? [nameAt(i + 1)] : [];
   });
   return { verb, name: nameAt(start + 1), newName, sources, ifExists: tokens[2] === 'IF' };
 }
@@ -874,7 +876,7 @@ class Rebuilds {
   /** Returns whether writes must run with foreign keys off. It refuses once to drop a table whose copy has failed.
    *  @type {(writes: Prepared[], keysOff: boolean) => boolean} */
   checkDrops(writes, keysOff) {
-    const changes = writes.map(parseChange);
+    const changes = writes.some(({ words }) => words[0] === 'DROP') ? writes.map(parseChange) : [];
     const drops = changes.filter(({ verb }) => verb === 'DROP').map(({ name }) => name);
     const held = drops.find(name => this.#table(name).heldFor && !changes.some(({ sources }) => sources.includes(name)));
     if (!held) return keysOff || drops.some(name => this.#table(name).setAside);

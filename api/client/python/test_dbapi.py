@@ -238,6 +238,13 @@ class DBAPITest(unittest.TestCase):
         db.executescript("PRAGMA foreign_keys=ON; DROP TABLE parent")
         self.assertEqual(db.execute("SELECT * FROM child").fetchall(), [(1,)])
 
+    def test_connection_keeps_no_literals(self) -> None:
+        db = self.connect()
+        db.execute("CREATE TABLE IF NOT EXISTS dates (day)")
+        db.execute("INSERT INTO parent (v) SELECT 1 FROM json_each('[1]') JOIN dates ON 2 IN (3)")
+        db.rollback()
+        self.assertEqual(set(db._session._rebuilds._tables), {"DATES", "JSON_EACH", "PARENT"})
+
     def test_large_results(self):
         numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 12000) SELECT "
         # The overflow occurs only in the last row of the result.

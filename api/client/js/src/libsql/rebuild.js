@@ -47,7 +47,7 @@ export class Rebuilds {
   /** Returns whether writes must run with foreign keys off. It refuses once to drop a table whose copy has failed.
    *  @type {(writes: Prepared[], keysOff: boolean) => boolean} */
   checkDrops(writes, keysOff) {
-    const changes = writes.map(parseChange);
+    const changes = writes.some(({ words }) => words[0] === 'DROP') ? writes.map(parseChange) : [];
     const drops = changes.filter(({ verb }) => verb === 'DROP').map(({ name }) => name);
     const held = drops.find(name => this.#table(name).heldFor && !changes.some(({ sources }) => sources.includes(name)));
     if (!held) return keysOff || drops.some(name => this.#table(name).setAside);

@@ -16,6 +16,9 @@ _ALEMBIC_PREFIX = "_ALEMBIC_TMP_"
 
 _KEY_ERROR = re.compile("FOREIGN KEY constraint failed|foreign key mismatch")
 
+# The tokens of a FROM clause that a table follows. A parenthesis after any other one holds values.
+_BEFORE_TABLE = ("FROM", "JOIN", ",", "(")
+
 _FILLED = 'SELECT 1 WHERE EXISTS (SELECT 1 FROM "{}") <= EXISTS (SELECT 1 FROM "{}")'
 _REMEDY = (
     "to rebuild the table, run PRAGMA foreign_keys=OFF, create its replacement and fill it with "
@@ -109,7 +112,7 @@ class Rebuilds:
 
 def _words(sql: str) -> List[str]:
     """Return the tokens with their ASCII letters in upper case. SQLite folds no other letters."""
-    return all_tokens(re.sub("[a-z]+", lambda letters: letters[0].upper(), sql))
+    return all_tokens(re.sub("[a-z][ -~]*", lambda run: run[0].upper(), sql))
 
 
 def _renames(words: List[str]) -> bool:
@@ -122,10 +125,10 @@ def _sources(words: List[str]) -> Iterator[str]:
         if word in ("FROM", "SELECT", "VALUES", "WHERE", "GROUP", "ORDER"):
             in_from[-1] = word == "FROM"
         elif word == "(":
-            in_from.append(in_from[-1])
+            in_from.append(in_from[-1] and words[i - 1] in _BEFORE_TABLE)
         elif word == ")" and len(in_from) > 1:
             in_from.pop()
-        if in_from[-1] and word in ("FROM", "JOIN", ",", "("):
+        if in_from[-1] and word in _BEFORE_TABLE:
             yield _name_at(i + 1, words)
 
 
