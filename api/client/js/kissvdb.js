@@ -1900,7 +1900,7 @@ class Caller {
   /** @type {User | undefined} Is set if all calls act for one user. See `keepUser`. */
   user;
   /** @type {((error: unknown) => void) | undefined} Receives the error of each attempt that has failed although it was
-   *  not among the first. `with` does not pass it on. */
+   *  not among the first, or has found no leader. `with` does not pass it on. */
   onOutage;
 
   /**
@@ -2173,7 +2173,8 @@ class Caller {
       const final = full || neverReached || (unknown ? call.once : call.tentative && error.code === 'overloaded');
       const mayPass = error.retryable || failedOver || (error.code === 'method_not_allowed' && route.awaitsFileRoute);
       if (mayPass && !final && Date.now() + backoff < patience.deadline) {
-        if (attempts >= MIN_CONTACT_ATTEMPTS) this.onOutage?.(route.excuse ?? error);
+        const leaderless = error.code === 'no_leader' && !failedOver; // The node has waited for a leader already.
+        if (attempts >= MIN_CONTACT_ATTEMPTS || leaderless) this.onOutage?.(route.excuse ?? error);
         const waiting = (!unknown && call.step?.caller) || signal;
         await sleep(backoff, waiting);
         if (!allowance || await allowance.wait(error, patience.deadline, waiting)) return unknown;

@@ -68,6 +68,16 @@ const tests = {
     equal(bounds(n2).length, 2);
   },
 
+  async 'a live query reports the lack of a leader after its first attempt'() {
+    const [n1] = await startNodes(1), changes = new KissVDB(n1.url).live('SELECT 1');
+    n1.ready = false;
+    n1.reply = () => [503, { error: 'no_leader', retryable: true }];
+    const outage = new Promise(resolve => { changes[Symbol.for('kissvdb.onOutage')] = resolve; });
+    const next = changes.next();
+    deepEqual([(await outage).code, n1.requests('/v1/sql/live').length], ['no_leader', 1]);
+    await Promise.all([changes.return(), next]);
+  },
+
   async 'reads work while all nodes are stale or unreachable'() {
     const [n1, n2, n3] = await startNodes(3), db = new KissVDB(n1.url, { retry_ms: 0 });
     [n1.stale, n2.stale, n3.down] = [true, true, true];
