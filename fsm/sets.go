@@ -11,7 +11,7 @@ import (
 const setTable = "kissvdb_statements"
 
 // SetsVersion returns a number that changes when a change of the statement sets becomes visible. It has a meaning only
-// within this process. If a view has the name of the sets' table, changes of the view's tables do not count.
+// within this process. If the sets are a view or a virtual table, changes of the underlying tables do not count.
 func (f *FSM) SetsVersion() uint64 { return f.setsVersion.Load() }
 
 // mayChangeSets reports whether one of the events may have changed the rows or the definition of setTable.

@@ -97,7 +97,7 @@ func (n cachingNode) wantCall(after string, versions ...int) {
 func TestWritesReuseTheirText(t *testing.T) {
 	t.Parallel()
 	n := cachingNode{open(t, func(s *settings) { s.SQL.Open, s.SQL.Readers = true, 1 }), t}
-	n.exec("CREATE TABLE runs (version); CREATE TABLE kissvdb_statements AS SELECT 'app' set_name, 'add' name, '" + addText(0) + "' sql")
+	n.exec("CREATE TABLE runs (version); CREATE TABLE KissVDB_Statements AS SELECT 'app' set_name, 'add' name, '" + addText(0) + "' sql")
 	n.wantCall("the first text", 0)
 	reader, err := n.SQL.queries().Reader(timeout(t))
 	if err != nil {
@@ -126,8 +126,31 @@ func TestWriteFindsEachChangeOfItsTextAtOnce(t *testing.T) {
 		n.exec(strings.ReplaceAll(change, "TEXT", "'"+addText(version)+"'"))
 		n.wantCall(change, version)
 	}
-	// Only the guard notices a change behind a view.
-	n.exec("UPDATE requests SET sql = '" + addText(8) + "'")
-	n.wantCall("a change behind a view", 7, 8)
-	n.wantCall("the guard's refusal", 8)
+}
+
+// No event names the table of the sets if its rows come from other tables.
+func TestWriteFindsTextsThatComeFromOtherTables(t *testing.T) {
+	t.Parallel()
+	for name, create := range map[string]string{
+		"view":          "CREATE VIEW kissvdb_statements AS SELECT * FROM source",
+		"virtual table": "CREATE VIRTUAL TABLE kissvdb_statements USING fts5(set_name, name, sql, content=source)",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := cachingNode{open(t, func(s *settings) { s.SQL.Open = true }), t}
+			n.exec("CREATE TABLE runs (version); CREATE TABLE source AS SELECT 'app' set_name, 'add' name, '" + addText(0) + "' sql;" + create)
+			n.wantCall("the first text", 0)
+			n.exec("UPDATE source SET sql = '" + addText(1) + "'")
+			n.wantCall("a change of the source", 1)
+			n.exec("DELETE FROM source")
+			bind := func(text string) (iter.Seq[record.SQLStatement], error) {
+				t.Errorf("the call has found the deleted text %q", text)
+				return nil, fault.New(fault.Forbidden, "deleted")
+			}
+			_, _, err := n.SQL.ExecCall(timeout(t), &SQLCall{Set: "app", Name: "add", Bind: bind}, &Write{})
+			if !fault.Is(err, fault.Forbidden) {
+				t.Errorf("the call of a deleted text: %v", err)
+			}
+		})
+	}
 }

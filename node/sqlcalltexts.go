@@ -3,6 +3,9 @@ package node
 import (
 	"context"
 	"sync"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // maxCallTextBytes limits the memory of callTexts. Each text counts with its names and callTextOverhead.
@@ -19,14 +22,27 @@ func (s *SQL) cachedText(ctx context.Context, c *SQLCall) (string, error) {
 	return s.loadText(ctx, c)
 }
 
-// loadText is like appliedText, and puts the text into the cache.
+// loadText is like appliedText, and puts the text into the cache if a change of the text would change the version.
 func (s *SQL) loadText(ctx context.Context, c *SQLCall) (string, error) {
-	version := s.n.fsm.SetsVersion() // The lookup sees at least this version.
+	version := s.n.fsm.SetsVersion() // The lookups see at least this version.
 	text, err := s.appliedText(ctx, c)
-	if err == nil {
+	if err == nil && s.storesSets(ctx) {
 		s.texts.put(c, version, text)
 	}
 	return text, err
+}
+
+// storesSets reports whether kissvdb_statements is known to be an ordinary table. The rows of a view or a virtual table,
+// which have no root page, can change without an event that names it.
+func (s *SQL) storesSets(ctx context.Context) bool {
+	const query = "SELECT 1 FROM sqlite_schema WHERE name='kissvdb_statements' COLLATE NOCASE AND type='table' AND rootpage>0"
+	reader, _, err := s.reader(ctx)
+	if err != nil {
+		return false
+	}
+	defer reader.Close()
+	found, err := reader.Query(ctx, &sqlite.Query{SQLStatement: record.SQLStatement{SQL: []byte(query)}})
+	return err == nil && len(found.Rows) > 0
 }
 
 // callTexts caches the texts of calls for one version of the sets; see fsm.FSM.SetsVersion. The zero value is empty. It
