@@ -327,7 +327,7 @@ func (r *Replica) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 }
 
 // BatchBytes returns how many bytes of records this node currently sends at a time. It grows with the distance
-// between the nodes.
+// between the nodes, and with the speed of their commits.
 func (r *Replica) BatchBytes() int { return r.writer.BatchBytes() }
 
 // Linger returns a context that lets a proposed record wait up to d to share a log entry with a later
