@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -152,5 +154,30 @@ func TestWriteFindsTextsThatComeFromOtherTables(t *testing.T) {
 				t.Errorf("the call of a deleted text: %v", err)
 			}
 		})
+	}
+}
+
+// A lookup that has begun before a change must not bring the earlier text back into the cache.
+func TestConcurrentWritesDoNotKeepAnOutdatedText(t *testing.T) {
+	t.Parallel()
+	n := cachingNode{open(t, func(s *settings) { s.SQL.Open = true }), t}
+	n.exec("CREATE TABLE runs (version); CREATE TABLE kissvdb_statements AS SELECT 'app' set_name, 'add' name, '" + addText(0) + "' sql")
+	var others sync.WaitGroup
+	defer others.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	for range 2 {
+		others.Go(func() {
+			for ctx.Err() == nil {
+				if _, err := n.SQL.loadText(ctx, &SQLCall{Set: "app", Name: "add"}); err != nil && ctx.Err() == nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for version := range 50 {
+		n.exec("UPDATE kissvdb_statements SET sql = '" + addText(version) + "'")
+		n.wantCall("a change", version)
 	}
 }
