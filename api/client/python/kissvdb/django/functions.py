@@ -1,12 +1,10 @@
 """Django's functions as SQL. $0, $1 and $2 are the arguments that are not constants."""
 
-from typing import Callable, Optional, Union
+from typing import Callable, Union
 
 from ..dbapi import OperationalError
 from .regex import failure, search
 from .zones import shift
-
-Zone = Optional[str]
 
 _PARTS = dict(year="Y", month="m", day="d", hour="H", minute="M", second="S")
 _PARTS |= dict(iso_year="G", week="V", iso_week_day="u")
@@ -25,7 +23,7 @@ _DATETIMES = {part: f"strftime('%F {clock}',@)" for part, clock in _CLOCKS.items
 _DATETIMES |= {part: f"{date}||' 00:00:00'" for part, date in _DATES.items()}
 
 
-def _local(templates: dict[str, str], kind: str, zone: Zone = None, stored: Zone = None) -> str:
+def _local(templates: dict[str, str], kind: str, zone: str = "", stored: str = "") -> str:
     """Put $0 in place of a template's @: in another zone, and without its fraction."""
     if kind not in templates:
         raise OperationalError(f"Unsupported lookup type: {kind!r}")
@@ -68,10 +66,8 @@ def _variance(lost_degrees: int) -> str:
     return f"CAST({spread} AS REAL)/count($0)$1/(count($0)$1-{lost_degrees})"
 
 
-def _bitwise(aggregate: str) -> str:
-    return "|".join(f"(({aggregate}($0>>{bit}&1)$1&1)<<{bit})" for bit in range(64))
-
-
+_BITWISE = dict(BIT_AND="min", BIT_OR="max", BIT_XOR="sum")  # what each applies to a bit
+_BITS = "|".join(f"((@($0>>{bit}&1)$1&1)<<{bit})" for bit in range(64))
 _BY_ZERO = failure("division by zero")
 _ARITHMETIC = {  # The types of the values tell times, which are text, from microseconds.
     "+": f"CASE typeof($0)||typeof($1) WHEN 'textinteger' THEN {_add('$0', '+', '$1')} "
@@ -116,7 +112,7 @@ FUNCTIONS: dict[str, Union[str, Callable[..., str]]] = {
 }
 
 #: In these templates, $1 stands for the clauses FILTER and OVER.
-AGGREGATES = {"BIT_AND": _bitwise("min"), "BIT_OR": _bitwise("max"), "BIT_XOR": _bitwise("sum")}
+AGGREGATES = {k: _BITS.replace("@", f) for k, f in _BITWISE.items()}
 AGGREGATES |= {"VAR_POP": _variance(0), "VAR_SAMP": _variance(1), "ANY_VALUE": "min($0)$1"}
 AGGREGATES |= {"STDDEV_POP": f"sqrt({_variance(0)})", "STDDEV_SAMP": f"sqrt({_variance(1)})"}
 
