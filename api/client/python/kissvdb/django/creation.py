@@ -9,8 +9,8 @@ import tempfile
 from contextlib import closing, suppress
 from typing import Any
 
-from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
 from django.db.backends.base.creation import BaseDatabaseCreation
 
 from .. import dbapi
@@ -18,6 +18,7 @@ from ..errors import Error, NotFound
 from .settings import TEST_RUN, Cluster, Settings, cluster_of
 
 MARK = "django:test"  # This key lets later runs erase a cluster. It has its id and the alias.
+_CONFIGURED = "CONFIGURED_NAME"  # This setting keeps the NAME that a test run replaces.
 
 _TABLES = """SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view')
     AND name NOT GLOB 'sqlite_*' ORDER BY sql NOT LIKE 'CREATE VIRTUAL %'"""
@@ -34,6 +35,7 @@ class DatabaseCreation(BaseDatabaseCreation):
     def _get_test_db_name(self) -> str:
         """Claim the cluster of the test settings, or start a node if they name none."""
         own = self.connection.settings_dict
+        own.setdefault(_CONFIGURED, own["NAME"])
         if TEST_RUN not in own:
             own[TEST_RUN] = {"": tuple(self._claim() if own["TEST"]["NAME"] else _start_node())}
         return self._cluster().name
@@ -45,10 +47,12 @@ class DatabaseCreation(BaseDatabaseCreation):
         own, label = self.connection.settings_dict, "TEST['NAME']"
         cluster = cluster_of({**own, **own["TEST"]}, label)
         ids = _identify(cluster, label, every=True)
-        for alias, other in settings.DATABASES.items():
-            if other.get("ENGINE") == own["ENGINE"] and other["NAME"]:
-                if ids & _identify(cluster_of(other), f"NAME of {alias!r}", every=False):
-                    raise ImproperlyConfigured(f"{label} is the same cluster as NAME of {alias!r}")
+        for other in connections.all():
+            given, where = other.settings_dict, f"NAME of {other.alias!r}"
+            name = given.get(_CONFIGURED, given["NAME"])
+            if isinstance(other.creation, DatabaseCreation) and name:
+                if ids & _identify(cluster_of({**given, "NAME": name}), where, every=False):
+                    raise ImproperlyConfigured(f"{label} is the same cluster as {where}")
         if len(ids) > 1:
             raise ImproperlyConfigured(f"{label} has nodes of several clusters")
         db, mark = cluster.client(), [*ids, self.connection.alias]
@@ -139,7 +143,6 @@ def _run(cluster: Cluster, *arguments: str) -> None:
 
 
 def _program() -> str:
-    program = shutil.which("kissvdb")
-    if not program:
+    if not (program := shutil.which("kissvdb")):
         raise ImproperlyConfigured("the tests start nodes with kissvdb, which is not in PATH")
     return program
