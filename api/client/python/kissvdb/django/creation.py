@@ -30,7 +30,7 @@ _SUPERVISOR = 'exec 3<&0; (read -r _ <&3; kill $$) & exec "$@"'
 class DatabaseCreation(BaseDatabaseCreation):
     def test_db_signature(self) -> tuple[Any, ...]:
         own = self.connection.settings_dict
-        return __name__, own["NAME"] or self.connection.alias, own["TEST"]["NAME"]
+        return __name__, own["NAME"], own["TEST"]["NAME"] or self.connection.alias
 
     def _get_test_db_name(self) -> str:
         """Claim the cluster of the test settings, or start a node if they name none."""
@@ -83,7 +83,10 @@ class DatabaseCreation(BaseDatabaseCreation):
     def set_as_test_mirror(self, primary_settings_dict: Settings) -> None:
         self.connection.close()
         super().set_as_test_mirror(primary_settings_dict)
-        self.connection.settings_dict[TEST_RUN] = primary_settings_dict.get(TEST_RUN, {})
+        own = self.connection.settings_dict
+        own[TEST_RUN] = primary_settings_dict.get(TEST_RUN, {})
+        # A TestCase begins a transaction on every alias, and only one can have the write lock.
+        own["OPTIONS"] = {**own["OPTIONS"], "transaction_mode": "DEFERRED"}
 
     def _destroy_test_db(self, test_database_name: str, verbosity: int) -> None:
         own = self.connection.settings_dict
