@@ -116,7 +116,8 @@ class Cursor(dbapi.Cursor):
     def _prepare(self, sql: str, parameters: Any) -> str:
         """Convert the placeholders. In a test run, refuse to write to the configured cluster."""
         state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-        if hasattr(state, "saved_data") and not self.is_for_tests and parse(sql).verb != "SELECT":
+        is_test_run = hasattr(state, "saved_data") or sys.argv[1:2] == ["testserver"]
+        if is_test_run and not self.is_for_tests and parse(sql).verb != "SELECT":
             remedy = "derive it from django.test.TestCase, and list the alias in its databases"
             raise dbapi.ProgrammingError(f"a test must not change the cluster in NAME: {remedy}")
         names = list(parameters) if isinstance(parameters, Mapping) else None
