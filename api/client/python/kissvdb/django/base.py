@@ -5,14 +5,14 @@ import sys
 from contextlib import ExitStack, closing
 from typing import Any, Iterable, Mapping, Optional, Sequence
 
-from django.db.backends.sqlite3 import base, client, features, operations, schema
+from django.db.backends.sqlite3 import base, client, features, introspection, operations, schema
 from django.utils.asyncio import async_unsafe
 
 from .. import dbapi
 from ..dbapi.parse import parse
 from ..sqlalchemy_pages import page_size
 from .creation import DatabaseCreation
-from .expand import MENTION, expand
+from .expand import MENTION, expand, outline
 from .settings import DRIVER_OPTIONS, Settings, cluster_of, test_cluster
 
 PATIENCE = 24 * 3600  # the seconds that a migration or a test may take
@@ -36,6 +36,21 @@ class DatabaseClient(client.DatabaseClient):
     @classmethod
     def settings_to_cmd_args_env(cls, settings_dict: Settings, parameters: list[str]) -> Any:
         return [cls.executable_name, "sql", *parameters], cluster_of(settings_dict).environment()
+
+
+class DatabaseIntrospection(introspection.DatabaseIntrospection):
+    """Gives sqlparse only outlines, because a few time zones exceed its limit on tokens."""
+
+    def _parse_table_constraints(self, sql: str, columns: Any) -> Any:
+        return super()._parse_table_constraints(outline(sql), columns)
+
+    def _get_index_columns_orders(self, sql: str) -> Any:
+        return super()._get_index_columns_orders(outline(sql))
+
+    def _get_column_collations(self, _: Any, table_name: str) -> Any:
+        cursor = self.connection.create_cursor()
+        cursor.row_factory = lambda _, row: [outline(row[0])]
+        return super()._get_column_collations(cursor, table_name)
 
 
 class DatabaseOperations(operations.DatabaseOperations):
@@ -137,6 +152,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
     client_class = DatabaseClient
     creation_class = DatabaseCreation
     features_class = DatabaseFeatures
+    introspection_class = DatabaseIntrospection
     ops_class = DatabaseOperations
 
     def get_connection_params(self) -> Settings:

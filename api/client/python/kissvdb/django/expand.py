@@ -25,6 +25,19 @@ def expand(sql: str, params: Any = ()) -> tuple[str, Any]:
     return sql, params[: len(parse(sql).parameters)]  # The last ones may have been constants.
 
 
+def outline(sql: str) -> str:
+    """Reduce each expansion in a statement to the quoted names in it."""
+    parts, matches = [], _TOKEN.finditer(sql)
+    for match in matches:
+        names, depth = [], int(sql.startswith("(+(", match.start()))
+        while depth:
+            token = next(matches)[0]
+            depth += (token == "(") - (token == ")")
+            names.append(token if token.startswith('"') else "0")
+        parts.append(f"({','.join(dict.fromkeys(names))})" if names else match[0])
+    return "".join(parts)
+
+
 class _Expansion:
     """Reads a statement once. Its parameters get numbers, so that they can be repeated."""
 
