@@ -5,7 +5,7 @@ from inspect import signature
 from typing import Any, Mapping
 
 from ..dbapi import NotSupportedError, OperationalError
-from ..dbapi.parse import _TOKEN, parse, unquote
+from ..dbapi.parse import _TOKEN, all_tokens, parse, unquote
 from .functions import AGGREGATES, FUNCTIONS, MISSING
 
 _NAMES = {*FUNCTIONS, *AGGREGATES, *MISSING}
@@ -97,7 +97,7 @@ class _Expansion:
         nest, columns = not aggregates and self._words[0] not in ("CREATE", "ALTER"), []
         for i, sql in enumerate(values):
             repeated = template.count(f"${i}") > 1 and not _SIMPLE.fullmatch(sql)
-            if re.search(r"(?i)\brandom(blob)?\(", sql) and (repeated or name == "REVERSE"):
+            if repeated and {"RANDOM", "RANDOMBLOB"} & {*all_tokens(sql.upper())}:
                 raise NotSupportedError(f"KissVDB cannot pass a random value to {name}")
             columns += [f"{sql} AS _{i}"] if repeated and nest else []
             values[i] = f"_{i}" if repeated and nest else f"({sql})"

@@ -3,7 +3,7 @@
 from typing import Callable, Union
 
 from ..dbapi import OperationalError
-from .regex import failure, search
+from .regex import failure, search, unless_nul
 from .zones import shift
 
 _PARTS = dict(year="Y", month="m", day="d", hour="H", minute="M", second="S")
@@ -84,6 +84,7 @@ _DIFFERENCE = f"{_MICROSECONDS}-{_MICROSECONDS.replace('$0', '$1')}"
 _DATED = "('2000-01-01 '||$0)"
 _PADDING = "substr(replace(hex(zeroblob($1)),'00',$2),1,max($1-length($0),0))"
 _KEPT = "iif($1<0,max(length($0)+$1,0),$1)"
+_REVERSAL = "SELECT $0||'','' UNION ALL SELECT substr(_a,2),substr(_a,1,1)||_b FROM _r WHERE _a>''"
 _HEX = "substr(hex(randomblob(8)),1,%d)"
 
 #: A template, or a function that returns one. The parameter _ of such a function is no constant.
@@ -102,12 +103,11 @@ FUNCTIONS: dict[str, Union[str, Callable[..., str]]] = {
     "DJANGO_REGEXP": lambda _, pattern, lookup: search(pattern, ignore_case=lookup == "iregex"),
     "BITXOR": "($0|$1)-($0&$1)",
     "COT": f"iif($0=0,{_BY_ZERO},1/tan($0))",
-    "LPAD": f"substr({_PADDING}||$0,1,{_KEPT})",
-    "RPAD": f"substr($0||{_PADDING},1,{_KEPT})",
+    "LPAD": unless_nul("$0||$2", f"substr({_PADDING}||$0,1,{_KEPT})"),
+    "RPAD": unless_nul("$0||$2", f"substr($0||{_PADDING},1,{_KEPT})"),
     "RAND": f"(random()&{2**53 - 1})/{2**53}.0",
     "REPEAT": "iif($1 NOTNULL,replace(hex(zeroblob($1)),'00',$0),NULL)",
-    "REVERSE": "(WITH _r(_rest,_done) AS (SELECT $0||'','' UNION ALL SELECT substr(_rest,2),"
-    "substr(_rest,1,1)||_done FROM _r WHERE _rest>'') SELECT _done FROM _r WHERE _rest='')",
+    "REVERSE": unless_nul("$0", f"(WITH _r(_a,_b) AS ({_REVERSAL}) SELECT _b FROM _r WHERE _a='')"),
     "UUIDV4": f"lower({_HEX % 12}||4||{_HEX % 3}||substr('89ab',(random()&3)+1,1)||{_HEX % 15})",
 }
 

@@ -21,6 +21,11 @@ def failure(message: str) -> str:
     return f"json_extract('0','{message}')"
 
 
+def unless_nul(text: str, result: str) -> str:
+    """Return a result, or fail on a NUL, which SQLite's functions take for the end of a text."""
+    return f"iif(instr({text},char(0)),{failure('KissVDB cannot process a NUL here')},{result})"
+
+
 def search(pattern: Optional[str], ignore_case: bool) -> str:
     """Return an SQL expression that tells what re.search would about the text $0."""
     if pattern is None:
@@ -28,7 +33,7 @@ def search(pattern: Optional[str], ignore_case: bool) -> str:
     parsed = _parser.parse(str(pattern), re.IGNORECASE if ignore_case else 0)
     nodes = "" if parsed.state.flags & re.ASCII else repr(parsed)
     large = r"\w or \b" if re.search("_WORD|_BOUND", nodes) else r"\d" if "_DIGIT" in nodes else ""
-    found = f"regexp('{_sequence(parsed, parsed.state.flags, large, last=True)}',$0)"
+    found = unless_nul("$0", f"regexp('{_sequence(parsed, parsed.state.flags, large, True)}',$0)")
     unknown = _ranges(re.compile(f"(?:{_UNKNOWN[large]})+"), "")
     cause = f"KissVDB cannot match {large} beyond ASCII: begin with (?a), or list the characters"
     return f"iif($0 GLOB '*[{unknown}]*',{failure(cause)},{found})" if large else found
