@@ -11,6 +11,7 @@ from .functions import AGGREGATES, FUNCTIONS, MISSING
 _NAMES = {*FUNCTIONS, *AGGREGATES, *MISSING}
 MENTION = re.compile(rf"\b({'|'.join(_NAMES)}|REGEXP)\b(?!\")", re.IGNORECASE)
 _AGGREGATION = "|".join([*AGGREGATES, r"AVG|COUNT|MIN|MAX|\w*SUM|TOTAL|\w*GROUP_\w+|\w+_AGG|OVER"])
+_BEFORE_TABLES = {".", "EXISTS", "INTO", "RECURSIVE", "REFERENCES", "TABLE", "VIEW", "WITH"}
 _SIMPLE = re.compile(r'[?:]?[\w.]+|("[^"]*"\.?)+')
 
 
@@ -69,9 +70,10 @@ class _Expansion:
         if token == "?":
             self.count += 1
             return f"?{self.count}"
-        if name == "REGEXP" and (not called or before.endswith(('"', "'", ")"))):
+        is_expanded = called and before == "," and self._tokens[self._at + 1].startswith("'(")
+        if name == "REGEXP" and not is_expanded:
             raise NotSupportedError("REGEXP differs from Python's on KissVDB: use the lookup regex")
-        if name not in _NAMES or not called or before in ("EXISTS", "INTO", "REFERENCES", "TABLE"):
+        if name not in _NAMES or not called or before in _BEFORE_TABLES:
             return token
         if name in MISSING:
             raise NotSupportedError(f"KissVDB has no function {name}: compute the value in Python")
