@@ -233,7 +233,7 @@ class Dialect(SQLiteDialect):
 
 def _as_integer(whole: str) -> str:
     """Convert a whole number. Unlike a cast to INTEGER, this keeps one that is too large."""
-    return f"CAST(nullif(quote({whole}), 'NULL') AS NUMERIC)"
+    return f"+CAST(nullif(quote({whole}), 'NULL') AS NUMERIC)"  # The plus removes the affinity.
 
 
 def _unwrap(connection: Any) -> Any:
