@@ -15,7 +15,7 @@ _OPTIONS = ["ca", "init_command", "transaction_mode", *DRIVER_OPTIONS]
 
 # A test run adds this entry, which has the fields of a Cluster for the suffix of each worker.
 # They are plain tuples, because settings are copied, pickled and printed as source code.
-TEST_RUN = "TEST_RUN"
+TEST_RUN = "TEST_RUN_KEYS"  # Error reports hide a setting whose name has KEY.
 
 
 class Cluster(NamedTuple):
