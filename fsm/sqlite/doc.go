@@ -100,7 +100,8 @@
 //     equals SQLite's function for that hash (TestSchemaTableAmongManyTables). A statement that SQLite has not
 //     compiled again has a plan for all parameter values (statementcache.go; TestWriteIsPlannedForItsValues).
 //  12. All files share one table of methods, and the header of a WAL frame is written by a call of its own
-//     (engine/filehooks.go; TestFileHooks).
+//     (engine/filehooks.go; TestFileHooks). A commit writes its commit frame after its other new frames (engine/frames.go;
+//     TestFailedWriteFailsTheCommit).
 //  13. The WAL, its index and the page checksums have their documented layouts (dbfile/image.go;
 //     TestSnapshotDuringWrites, TestIncrementalCopy). So has the free list, and the content of its leaves is never
 //     used (dbfile/freelist.go; TestPlainFileGetsHoles). Three functions of the pager can be called by name to

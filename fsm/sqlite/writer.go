@@ -163,7 +163,7 @@ func (w *writer) begin() error {
 func (w *writer) commit() error {
 	w.forgetOperations()
 	w.c.host.ClearViolations() // Each record has already checked its own foreign keys.
-	if err := w.c.exec(sqlCommit); err != nil {
+	if err := w.c.host.JoinFrames(func() error { return w.c.exec(sqlCommit) }); err != nil {
 		return err
 	}
 	w.written.Commit(w.schema)

@@ -4,8 +4,9 @@ package engine
 // not change them.
 
 const (
-	fcntlFilePointer = 7  // SQLITE_FCNTL_FILE_POINTER
-	fcntlVFSPointer  = 27 // SQLITE_FCNTL_VFS_POINTER
+	fcntlFilePointer    = 7  // SQLITE_FCNTL_FILE_POINTER
+	fcntlVFSPointer     = 27 // SQLITE_FCNTL_VFS_POINTER
+	fcntlJournalPointer = 28 // SQLITE_FCNTL_JOURNAL_POINTER, which leads to the WAL if there is one
 
 	// resultInterrupt is SQLITE_INTERRUPT. A wrapper returns it instead of calling the wrapped method when a
 	// limit is reached.

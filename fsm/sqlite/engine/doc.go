@@ -10,6 +10,7 @@
 //	program.go, value.go, schema.go     compiled statements, values, and the loaded schema
 //	leftovers.go                        removing what the compiler leaves in the schema
 //	pager.go, filehooks.go              access to pages; observing reads, writes and their errors
+//	frames.go                           writing the frames of a commit with few system calls
 //	pagereads.go                        which pages a live query has read
 //	seeks.go, seekplan.go, opcodes.go   which keys a live query has looked for
 //	preupdate.go                        the row that a statement is about to change

@@ -24,14 +24,13 @@ func (h *Host) hookFiles(vfs uint32) bool {
 	}
 	type (
 		openFunc     = func(vfs, name, file, flags, out int32) int32
-		transferFunc = func(file, data, n int32, offset int64) int32
 		truncateFunc = func(file int32, size int64) int32
 		plainFunc    = func(file, arg int32) int32
 		unfetchFunc  = func(file int32, offset int64, page int32) int32
 		shmMapFunc   = func(file, region, size, extend, out int32) int32
 	)
 	plain := func(call plainFunc) plainFunc {
-		return func(file, arg int32) int32 { return h.saveError(call(file, arg)) }
+		return func(file, arg int32) int32 { return h.afterFrames(file, func() int32 { return call(file, arg) }) }
 	}
 	h.mainFile = file
 	methods := h.get32(file)
@@ -43,18 +42,21 @@ func (h *Host) hookFiles(vfs uint32) bool {
 				return resultInterrupt
 			}
 			h.noteRead(file, offset)
-			return h.saveError(call(file, data, n, offset))
+			return h.afterFrames(file, func() int32 { return call(file, data, n, offset) })
 		}
 	}) && wrap(h, methods+methodWrite, func(call transferFunc) transferFunc {
+		h.frames.write = call
 		return func(file, data, n int32, offset int64) int32 {
 			if h.MayAccess != nil && !h.MayAccess(int(n), true) {
 				return resultInterrupt
 			}
 			h.noteWrite(file, data, n, offset)
-			return h.saveError(call(file, data, n, offset))
+			return h.saveError(h.writeJoined(file, data, n, offset))
 		}
 	}) && wrap(h, methods+methodTruncate, func(call truncateFunc) truncateFunc {
-		return func(file int32, size int64) int32 { return h.saveError(call(file, size)) }
+		return func(file int32, size int64) int32 {
+			return h.afterFrames(file, func() int32 { return call(file, size) })
+		}
 	}) && wrap(h, methods+methodSync, plain) && wrap(h, methods+methodFileSize, plain)
 	if !ok || h.get32(methods) < 3 { // The remaining hooks need version 3 of sqlite3_io_methods.
 		return ok
@@ -67,6 +69,14 @@ func (h *Host) hookFiles(vfs uint32) bool {
 			return h.saveError(call(file, region, size, extend, out))
 		}
 	})
+}
+
+// afterFrames calls a method of a file once no frames of that file are left in the buffer, and saves its error.
+func (h *Host) afterFrames(file int32, method func() int32) int32 {
+	if rc := h.flushFrames(file); rc != 0 {
+		return h.saveError(rc)
+	}
+	return h.saveError(method())
 }
 
 // noteWrite is called before n bytes at data are written to a file at the given offset.

@@ -64,6 +64,7 @@ type Host struct {
 	mainFile      uint32 // address of the sqlite3_file of the main database
 	reads         readRecorder
 	seeks         seekRecorder
+	frames        frameBuffer
 	otherStack    int32        // the stack pointer of the inactive stack; see SwapStacks
 	zoneCalls     int          // number of local time conversions
 	phraseCounts  phraseCounts // see portableScores
