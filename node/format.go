@@ -316,13 +316,14 @@ func (f *formats) discover(ctx context.Context) {
 	}
 }
 
-// explain adds a limit that depends on the log's format to the refusal of a write. It returns other errors unchanged.
-func (f *formats) explain(err error) error {
+// explainLimit adds the limit of the given record format to the refusal of a write, and returns other errors unchanged.
+// The format must be that of the write, because the log may reach a newer format before the refusal arrives.
+func explainLimit(err error, format uint64) error {
 	refusal, ok := errors.AsType[*fault.Error](err)
 	if !ok {
 		return err
 	}
-	return sqlite.NameValueLimit(refusal, f.used() >= record.FormatLargeValues)
+	return sqlite.NameValueLimit(refusal, format >= record.FormatLargeValues)
 }
 
 // checkJoiningFormat returns an error if the joining node that sent encodedInfo would not understand the

@@ -28,7 +28,7 @@ func (c *conn) limitValues(rules rules) (restore func()) {
 }
 
 // NameValueLimit returns a copy of f that names the limit if a write was refused for a value or a row that is too large. It
-// returns other faults unchanged. isUpgraded says whether the log has reached record.FormatLargeValues.
+// returns other faults unchanged. isUpgraded says whether the write has had record.FormatLargeValues.
 func NameValueLimit(f *fault.Error, isUpgraded bool) *fault.Error {
 	const tooBig = "string or blob too big"
 	if f.SQLiteCode != codeName(sqlite3.TOOBIG.ExtendedCode()) || !strings.HasSuffix(f.Message, tooBig) {
