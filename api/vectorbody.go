@@ -103,7 +103,7 @@ func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
 	if n := encoding.DecodedLen(len(text)) / 4; n > v.maxDim {
 		return nil, errVectorTooLarge(n, v.maxDim)
 	}
-	values, err := encoding.AppendDecode([]byte{}, text)
+	values, err := encoding.AppendDecode(make([]byte, 0, encoding.DecodedLen(len(text))), text)
 	if err != nil || bytes.IndexByte(text, '\r') >= 0 || bytes.IndexByte(text, '\n') >= 0 {
 		return nil, fault.New(fault.InvalidArgument, "vector_b64 is not base64 in the standard alphabet")
 	}
