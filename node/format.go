@@ -317,7 +317,7 @@ func (f *formats) discover(ctx context.Context) {
 }
 
 // explainLimit adds the limit of the given record format to the refusal of a write, and returns other errors unchanged.
-// The format must be that of the write, because the log may reach a newer format before the refusal arrives.
+// The caller passes the write's own format, because the log may reach a newer format before the refusal arrives.
 func explainLimit(err error, format uint64) error {
 	refusal, ok := errors.AsType[*fault.Error](err)
 	if !ok {

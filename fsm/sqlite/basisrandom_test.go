@@ -142,8 +142,8 @@ func followRandomWrites(t *testing.T, w *twin, seed uint64) {
 	}
 }
 
-// followCounts counts the runs that were skipped, those of them that only keys have spared, and the runs that have found
-// a change or no change.
+// followCounts counts the runs that were skipped, the skipped runs that only keys have spared, and the runs that have
+// found a change or no change.
 type followCounts struct{ skipped, spared, changed, needless int }
 
 func (w *twin) follow(sql string) *followedQuery {

@@ -52,8 +52,8 @@
 //
 // Package syntax reads the text of statements, and sqlmath has the mathematical functions. Package dbfile measures
 // the database and its disk, copies the file for snapshots, and handles its free list. Package readergap tracks the users
-// of the WAL, and package watch the changed pages and keys. Package watchdog measures processor time. Only package engine reaches
-// into SQLite's private memory.
+// of the WAL, and package watch tracks the changed pages and keys. Package watchdog measures processor time. Only package
+// engine reaches into SQLite's private memory.
 //
 // # What the package assumes about SQLite
 //

@@ -193,7 +193,7 @@ func (w *Writer) commitInterlude(term uint64) bool {
 }
 
 // commitTimed commits the proposals as one entry, and returns how long that took. If the outcome is unknown, it sends
-// those of this node's clients to the next leader in the background.
+// the proposals of this node's clients to the next leader in the background.
 func (w *Writer) commitTimed(term uint64, taken []*proposal) time.Duration {
 	began := time.Now()
 	if b := w.commit(term, taken); b != nil {

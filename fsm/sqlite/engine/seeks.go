@@ -81,7 +81,8 @@ func (h *Host) recordingSeeks(name string, _ any) any {
 	}
 }
 
-// notePageOfSeeks is called for each page that is fetched during RecordReads.
+// notePageOfSeeks is called for each page that is fetched during RecordReads. A fetch by a nested statement, such as the
+// query of a virtual table, makes the reported seeks incomplete.
 func (h *Host) notePageOfSeeks() {
 	if h.seeks.complete && !h.InOutermostStatement() {
 		h.seeks.complete = false

@@ -73,7 +73,7 @@ func hashText(text []byte) uint64 {
 
 func leadingBytes(b []byte) []byte { return b[:min(len(b), maxHashedBytes)] }
 
-// mix returns a hash of k and x. The constants are those of SplitMix64.
+// mix returns a hash of k and x. It uses the constants of SplitMix64.
 func (k Key) mix(x uint64) Key {
 	x += (uint64(k) + 1) * 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
