@@ -109,7 +109,8 @@ func (q *LiveQuery) Rerun(ctx context.Context, timeout time.Duration) (LiveRun, 
 type liveRunner struct {
 	q     *LiveQuery
 	began time.Time
-	took  time.Duration // the time spent in execute
+	// took is the time spent in all calls of execute, and audited is the part of that time that audits have taken.
+	took, audited time.Duration
 }
 
 // execute runs the statements that are due on reader, which sees the given offset.
@@ -120,6 +121,7 @@ func (r *liveRunner) execute(ctx context.Context, reader *sqlite.Reader, offset 
 	began := time.Now()
 	run, failed, err := r.q.query.Execute(ctx, reader, offset)
 	r.took += time.Since(began)
+	r.audited += run.Audited
 	if err != nil {
 		return run, fault.InOperation(r.q.s.fault(ctx, err).At(offset), failed)
 	}
@@ -127,7 +129,7 @@ func (r *liveRunner) execute(ctx context.Context, reader *sqlite.Reader, offset 
 }
 
 func (r *liveRunner) timed(run livequery.Run) LiveRun {
-	took := r.took - run.Audited + run.Saved
+	took := r.took - r.audited + run.Saved
 	return LiveRun{Run: run, Took: took, Waited: max(time.Since(r.began)-took, 0)}
 }
 

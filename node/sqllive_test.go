@@ -341,3 +341,22 @@ func TestNobodyPaysForAnAudit(t *testing.T) {
 		t.Errorf("the run is %+v", run)
 	}
 }
+
+// TestNobodyPaysForTheAuditsOfAFailedAttempt ends a run with an error after an audit, as an attempt ends that exceeds its turn.
+func TestNobodyPaysForTheAuditsOfAFailedAttempt(t *testing.T) {
+	a := newAudience(t)
+	q := a.follow(selecting("x FROM t WHERE rowid = 1", 0), selecting("abs(x) FROM u", 0))
+	var least time.Duration
+	a.during.Store(new(func() {
+		began := time.Now()
+		a.write("INSERT INTO texts SELECT count(*) FROM generate_series(1, 20000)")
+		least = time.Since(began)
+	}))
+	a.write("INSERT INTO t VALUES (1); UPDATE u SET x = -9223372036854775808")
+	a.check(q.AwaitChange(t.Context()))
+	began := time.Now()
+	run, err := q.Rerun(t.Context(), time.Minute)
+	if err == nil || least == 0 || run.Took+least > time.Since(began) {
+		t.Errorf("after an audit of at least %v, the run is %+v, with the error %v", least, run, err)
+	}
+}

@@ -278,8 +278,16 @@ var keyMutations = []mutation{
 		name:   "keys-audit-charged",
 		breaks: "no token pays for an audit",
 		file:   "node/sqllive.go",
-		old:    "r.took - run.Audited + run.Saved",
+		old:    "r.took - r.audited + run.Saved",
 		new:    "r.took + run.Saved",
 		by:     test("node", "TestNobodyPaysForAnAudit"), says: "the run is",
+	},
+	{
+		name:   "keys-failed-audit-charged",
+		breaks: "no token pays for the audits of an attempt that fails",
+		file:   "node/livequery/execute.go",
+		old:    "Run{Executed: true, Audited: x.run.Audited}",
+		new:    "Run{Executed: true}",
+		by:     test("node", "TestNobodyPaysForTheAuditsOfAFailedAttempt"), says: "after an audit",
 	},
 }

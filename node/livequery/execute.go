@@ -12,7 +12,7 @@ import (
 )
 
 // Execute brings the results up to date with reader, which sees the given offset. It is called by a Runner. After an
-// error, failed is the index of the statement, and the call may be repeated.
+// error, failed is the index of the statement, run has the time that audits have taken, and the call may be repeated.
 func (q *Query) Execute(ctx context.Context, reader *sqlite.Reader, offset uint64) (run Run, failed int, err error) {
 	x := execution{q: q, reader: reader, room: sqlite.MaxLiveBytes}
 	x.run.Results = make([][]byte, len(q.subscriptions))
@@ -22,7 +22,7 @@ func (q *Query) Execute(ctx context.Context, reader *sqlite.Reader, offset uint6
 	}
 	for i := range q.subscriptions {
 		if err := x.update(ctx, i); err != nil {
-			return Run{Executed: true}, i, err
+			return Run{Executed: true, Audited: x.run.Audited}, i, err
 		}
 	}
 	x.next.ended = time.Now()
@@ -64,6 +64,9 @@ func (x *execution) lookUp(ctx context.Context, i int) (err error) {
 	}
 	last := l
 	isAudit := last != nil && x.q.hub.needsAudit(&last.observation)
+	if isAudit {
+		defer x.timeAudit(time.Now())
+	}
 	if last == nil || isAudit || last.basis.Changed() {
 		l = &lookup{observation: observation{began: time.Now()}}
 		l.found, l.basis, err = x.reader.Observe(ctx, &s.Call.Lookup)
@@ -71,14 +74,17 @@ func (x *execution) lookUp(ctx context.Context, i int) (err error) {
 	}
 	if isAudit && err == nil {
 		differs := !reflect.DeepEqual(last.found.Rows, l.found.Rows)
-		x.countAudit(time.Since(l.began), differs && last.contradicts(&l.observation))
+		x.countAudit(differs && last.contradicts(&l.observation))
 	}
 	return cmp.Or(x.q.bind(s, l, err), err)
 }
 
-func (x *execution) countAudit(took time.Duration, missed bool) {
+// timeAudit records the running time of an audit that has ended, whether it has succeeded or not.
+func (x *execution) timeAudit(began time.Time) { x.run.Audited += time.Since(began) }
+
+// countAudit records an audit that has succeeded.
+func (x *execution) countAudit(missed bool) {
 	x.run.Audits++
-	x.run.Audited += took
 	if missed {
 		x.run.Missed++
 	}
@@ -104,6 +110,9 @@ func (x *execution) observe(ctx context.Context, i int) error {
 		last = &result{} // Another text has another cost.
 	}
 	began, isAudit := time.Now(), !x.q.isStale(i)
+	if isAudit {
+		defer x.timeAudit(began)
+	}
 	res, basis, err := x.reader.Observe(ctx, &s.SQLStatement)
 	if err != nil {
 		return err
@@ -115,7 +124,7 @@ func (x *execution) observe(ctx context.Context, i int) error {
 	r.cost = min(r.took, cmp.Or(last.took, r.took))
 	x.next.results[i], x.run.Results[i] = r, encoded
 	if isAudit {
-		x.countAudit(r.took, r.hash != last.hash && last.contradicts(&r.observation))
+		x.countAudit(r.hash != last.hash && last.contradicts(&r.observation))
 	} else {
 		x.run.Executed = true
 	}
