@@ -291,4 +291,20 @@ var storeMutations = []mutation{
 		new:    "r != nil",
 		by:     test("api/hrana", "TestRebuildKeepsChildren"), says: `got "0", want "1"`,
 	},
+	{
+		name:   "frames-error-lost",
+		breaks: "a commit fails if a write of its joined frames fails",
+		file:   "fsm/sqlite/engine/frames.go",
+		old:    "if rc := h.flushFrames(file); rc != 0 {",
+		new:    "if rc := h.flushFrames(file); false {",
+		by:     test("fsm/sqlite/engine", "TestFailedWriteFailsTheCommit"), says: "was to fail",
+	},
+	{
+		name:   "frames-kept-after-commit",
+		breaks: "no part of a commit frame stays in the buffer",
+		file:   "fsm/sqlite/engine/frames.go",
+		old:    "if commits || !continues && !isHeader {",
+		new:    "if !continues && !isHeader {",
+		by:     test("fsm/sqlite/engine", "TestJoinFramesSavesWrites"), says: "another connection finds",
+	},
 }

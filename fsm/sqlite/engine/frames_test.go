@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -48,10 +49,24 @@ func (f *framesTest) commit(sql string, failing int) error {
 	return f.JoinFrames(func() error { return f.conn.Exec("COMMIT") })
 }
 
-// wantRows checks what another connection finds in the files.
+// wantRows checks what another connection finds in the files, and in a copy of them. Only the connection to the copy
+// verifies the headers of the frames, because it has to build the index of the WAL.
 func (f *framesTest) wantRows(want int) {
 	f.t.Helper()
-	other, err := sqlite3.Open(f.path)
+	f.wantRowsIn(f.path, want)
+	copied := filepath.Join(f.t.TempDir(), "db")
+	for _, suffix := range []string{"", "-wal"} {
+		data, err := os.ReadFile(f.path + suffix)
+		if err := errors.Join(err, os.WriteFile(copied+suffix, data, 0o600)); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+	f.wantRowsIn(copied, want)
+}
+
+func (f *framesTest) wantRowsIn(path string, want int) {
+	f.t.Helper()
+	other, err := sqlite3.Open(path)
 	if err != nil {
 		f.t.Fatal(err)
 	}
