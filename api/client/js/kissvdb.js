@@ -432,6 +432,13 @@ function checkValues(members) {
   return members;
 }
 
+/** Returns a search, and throws if the caller has passed only its text or its vector.
+ *  @type {<T>(search: T) => T} */
+function checkSearch(search) {
+  if (search && typeof search === 'object' && !('length' in search)) return search;
+  throw invalid('a search must be an object with named fields, such as text or vector');
+}
+
 /** Throws if an SQL parameter is an array with a value that JSON would drop or alter.
  *  @type {(name: string, param: unknown) => void} */
 function checkArray(name, param) {
@@ -2679,7 +2686,8 @@ export class Documents {
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
    *  @type {(search: Input<TextSearch>) => Promise<SearchResult<T>>} */
   async search(search) {
-    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
+    const body = checkValues(checkSearch(search));
+    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body, reads: true });
   }
 
   /** Returns the number of documents that match.
@@ -5831,12 +5839,12 @@ export class Vectors {
 
   /** Returns the nearest vectors, best first.
    *  @type {(search: Input<Search>) => Promise<Hit[]>} */
-  async search(search) { return (await this.#post('search', search, true)).hits; }
+  async search(search) { return (await this.#post('search', checkSearch(search), true)).hits; }
 
   /** Runs several searches on the same snapshot and returns the hits of each.
    *  @type {(searches: readonly Input<Search>[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
-    searches.forEach(search => checkOptions(search, OPTIONS.search));
+    searches.forEach(search => checkOptions(checkSearch(search), OPTIONS.search));
     // Nodes of version 0.2 would silently ignore these options within a batch. A top-level `include_vector` makes them
     // refuse the request instead.
     const guarded = searches.some(search => search.include_vector || search.language || search.in);

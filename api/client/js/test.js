@@ -112,6 +112,15 @@ const tests = {
 
   ...httpTests,
 
+  async 'a bare text or vector is not a search'() {
+    const refusal = { ...invalid, message: /a search must be an object/ };
+    for (const search of ['pump', [1, 2], Float32Array.of(1, 2), undefined]) {
+      await rejects(db.documents('bare').search(search), refusal);
+      await rejects(db.vectors('bare').search(search), refusal);
+      await rejects(db.vectors('bare').searchBatch([search]), refusal);
+    }
+  },
+
   async 'node:http is used unless fetch is replaced'() {
     const paths = [], note = ({ request }) => paths.push(request.path.split('?')[0]);
     subscribe('http.client.request.start', note);

@@ -73,6 +73,13 @@ export function checkValues(members) {
   return members;
 }
 
+/** Returns a search, and throws if the caller has passed only its text or its vector.
+ *  @type {<T>(search: T) => T} */
+export function checkSearch(search) {
+  if (search && typeof search === 'object' && !('length' in search)) return search;
+  throw invalid('a search must be an object with named fields, such as text or vector');
+}
+
 /** Throws if an SQL parameter is an array with a value that JSON would drop or alter.
  *  @type {(name: string, param: unknown) => void} */
 function checkArray(name, param) {

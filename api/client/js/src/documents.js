@@ -1,7 +1,7 @@
 // Collections of documents, and their ranked search.
 
 import { path } from './call.js';
-import { checkOptions, checkValues, refuseOptions } from './check.js';
+import { checkOptions, checkSearch, checkValues, refuseOptions } from './check.js';
 import { keepUser } from './credential.js';
 import { sendEmbed, waitUntilEmbedded } from './embedding.js';
 import { orUndefined } from './error.js';
@@ -168,7 +168,8 @@ export class Documents {
   /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
    *  @type {(search: Input<TextSearch>) => Promise<SearchResult<T>>} */
   async search(search) {
-    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
+    const body = checkValues(checkSearch(search));
+    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body, reads: true });
   }
 
   /** Returns the number of documents that match.

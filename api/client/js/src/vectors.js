@@ -2,7 +2,7 @@
 
 import { writeBatch } from './batch.js';
 import { path } from './call.js';
-import { OPTIONS, checkOptions, checkValues, refuseOptions } from './check.js';
+import { OPTIONS, checkOptions, checkSearch, checkValues, refuseOptions } from './check.js';
 import { keepUser } from './credential.js';
 import { explainMissingRoute, invalid, orUndefined } from './error.js';
 import { deleteMatching, findMatching } from './filter.js';
@@ -136,12 +136,12 @@ export class Vectors {
 
   /** Returns the nearest vectors, best first.
    *  @type {(search: Input<Search>) => Promise<Hit[]>} */
-  async search(search) { return (await this.#post('search', search, true)).hits; }
+  async search(search) { return (await this.#post('search', checkSearch(search), true)).hits; }
 
   /** Runs several searches on the same snapshot and returns the hits of each.
    *  @type {(searches: readonly Input<Search>[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
-    searches.forEach(search => checkOptions(search, OPTIONS.search));
+    searches.forEach(search => checkOptions(checkSearch(search), OPTIONS.search));
     // Nodes of version 0.2 would silently ignore these options within a batch. A top-level `include_vector` makes them
     // refuse the request instead.
     const guarded = searches.some(search => search.include_vector || search.language || search.in);
