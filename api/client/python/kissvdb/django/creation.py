@@ -140,9 +140,7 @@ def _start_node() -> Cluster:
 
 
 def _run(cluster: Cluster, *arguments: str) -> None:
-    done = subprocess.run([_program(), *arguments], env=cluster.environment(), capture_output=True)
-    if done.returncode:
-        raise RuntimeError(f"cannot copy the test database: {done.stderr.decode()}")
+    subprocess.check_output([_program(), *arguments], env=cluster.environment())
 
 
 def _program() -> str:

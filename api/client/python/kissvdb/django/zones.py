@@ -13,13 +13,11 @@ _YEARS = range(1800, 2129)
 _DAY = 86400  # No zone changes twice within a day.
 _EPOCH = datetime(1970, 1, 1)
 
-Steps = list[tuple[str, int]]  # the times from which a number of seconds applies, in order
-
 
 @cache
 def shift(time: str, zone: str, stored: str) -> str:
     """Return the seconds to add to `time`, an expression in the zone `stored`, to get `zone`."""
-    steps: Steps = []
+    steps = []  # the times from which a number of seconds applies, in order
     for at in sorted({*_candidates(zone, stored), *(datetime(year, 1, 1) for year in _YEARS)}):
         local = _sqlite_datetime_parse(str(at), zone, stored).replace(tzinfo=None)
         steps.append((str(at), int((local - at).total_seconds())))
@@ -51,23 +49,18 @@ def _candidates(zone: str, stored: str) -> list[datetime]:
 def _transitions(zone: str) -> list[int]:
     """Return the Unix times at which a zone changes. The module zoneinfo does not list them."""
     first, last = ((datetime(y, 1, 1) - _EPOCH).days * _DAY for y in (_YEARS[0], _YEARS[-1] + 1))
-    return [at for day in range(first, last, _DAY) for at in _bisect(zone, day, day + _DAY)]
-
-
-def _bisect(zone: str, before: int, after: int) -> list[int]:
-    if _offset(zone, before) == _offset(zone, after):
-        return []
-    if after - before == 1:
-        return [after]
-    middle = (before + after) // 2
-    return _bisect(zone, before, middle) or _bisect(zone, middle, after)
+    starts, span = [first], last - first
+    for step in _DAY, 3600, 600, 60, 10, 1:  # Each round narrows the spans that have a change.
+        times = [at for start in starts for at in range(start, start + span, step)]
+        starts, span = [at for at in times if _offset(zone, at) != _offset(zone, at + step)], step
+    return [at + 1 for at in starts]
 
 
 def _offset(zone: str, at: int) -> timedelta:
     return datetime.fromtimestamp(at, ZoneInfo(zone)).utcoffset() or timedelta()
 
 
-def _search(time: str, steps: Steps) -> str:
+def _search(time: str, steps: list[tuple[str, int]]) -> str:
     """Return a binary search for the step that applies at `time`."""
     steps = [next(group) for _, group in groupby(steps, lambda step: step[1])]
     if len(steps) == 1:
