@@ -5,11 +5,12 @@ import sys
 from contextlib import ExitStack, closing
 from typing import Any, Iterable, Mapping, Optional, Sequence
 
+from django.conf import settings
 from django.db.backends.sqlite3 import base, client, features, introspection, operations, schema
 from django.utils.asyncio import async_unsafe
 
 from .. import dbapi
-from ..dbapi.parse import parse
+from ..dbapi.parse import Statement
 from ..sqlalchemy_pages import page_size
 from .creation import DatabaseCreation
 from .expand import MENTION, expand, outline
@@ -76,8 +77,7 @@ class DatabaseOperations(operations.DatabaseOperations):
 def _content(obj: object, name: str) -> object:
     """Return a text or blob of about the size of a field's value, without loading anything."""
     value = getattr(obj, "__dict__", {}).get(name)
-    if isinstance(value, (dict, list)):
-        return ascii(value)
+    value = ascii(value) if isinstance(value, (dict, list)) else value
     return value if isinstance(value, (str, bytes, bytearray, memoryview)) else None
 
 
@@ -108,33 +108,38 @@ class DatabaseSchemaEditor(schema.DatabaseSchemaEditor):
             self.collected_sql[-1] = expand(self.collected_sql[-1])[0]
 
 
+class Connection(dbapi.Connection):
+    is_guarded = False
+
+    def _prepare(self, statement: Statement) -> Statement:
+        """In a test run, refuse to write to the configured cluster."""
+        state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
+        is_test_run = hasattr(state, "saved_data") or sys.argv[1:2] == ["testserver"]
+        is_test_run = is_test_run or any(map(test_cluster, [*settings.DATABASES.values()]))
+        if is_test_run and self.is_guarded and statement.verb != "SELECT":
+            remedy = "derive it from django.test.TestCase, and list the alias in its databases"
+            raise dbapi.ProgrammingError(f"a test must not change the cluster in NAME: {remedy}")
+        return super()._prepare(statement)
+
+
 class Cursor(dbapi.Cursor):
     """Takes Django's placeholders and functions."""
 
-    is_for_tests = False
-
     def execute(self, sql: str, parameters: Any = None) -> dbapi.Cursor:
-        sql = self._prepare(sql, parameters)
+        sql = self._convert(sql, parameters)
         return super().execute(*expand(sql, () if parameters is None else parameters))
 
     def executemany(self, sql: str, parameters: Iterable[Any]) -> dbapi.Cursor:
         rows = list(parameters)
         if not MENTION.search(sql):
-            return super().executemany(self._prepare(sql, rows[0] if rows else ()), rows)
+            return super().executemany(self._convert(sql, rows[0] if rows else ()), rows)
         self.rowcount = sum(self.execute(sql, row).rowcount for row in rows)
         return self
 
     def executescript(self, script: str) -> dbapi.Cursor:
-        self._prepare("", None)
         return super().executescript(expand(script)[0])
 
-    def _prepare(self, sql: str, parameters: Any) -> str:
-        """Convert the placeholders. In a test run, refuse to write to the configured cluster."""
-        state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-        is_test_run = hasattr(state, "saved_data") or sys.argv[1:2] == ["testserver"]
-        if is_test_run and not self.is_for_tests and parse(sql).verb != "SELECT":
-            remedy = "derive it from django.test.TestCase, and list the alias in its databases"
-            raise dbapi.ProgrammingError(f"a test must not change the cluster in NAME: {remedy}")
+    def _convert(self, sql: str, parameters: Any) -> str:
         names = list(parameters) if isinstance(parameters, Mapping) else None
         convert = base.SQLiteCursorWrapper.convert_query
         return sql if parameters is None else str(convert(None, sql, param_names=names))
@@ -145,7 +150,6 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     display_name = "KissVDB"
     operators = {k: v for k, v in base.DatabaseWrapper.operators.items() if "regex" not in k}
-    transaction_mode: Optional[str]
 
     Database = dbapi
     SchemaEditorClass = DatabaseSchemaEditor
@@ -158,24 +162,22 @@ class DatabaseWrapper(base.DatabaseWrapper):
     def get_connection_params(self) -> Settings:
         cluster, params = cluster_of(self.settings_dict), super().get_connection_params()
         # A deferred transaction fails at its first write if another one has written meanwhile.
-        self.transaction_mode = self.transaction_mode or "IMMEDIATE"
+        self.transaction_mode = self.settings_dict["OPTIONS"].get("transaction_mode") or "IMMEDIATE"
         options = {name: params[name] for name in params.keys() & {"detect_types", *DRIVER_OPTIONS}}
         return {"endpoints": cluster.client(), **options}
 
     @async_unsafe
     def get_new_connection(self, conn_params: Settings) -> dbapi.Connection:
-        connection = dbapi.connect(**conn_params)
-        self._is_for_tests, self._patience = bool(test_cluster(self.settings_dict)), ExitStack()
-        if self._is_for_tests:  # A TestCase is one transaction, even while a debugger holds it.
-            self._patience.enter_context(connection._patiently(PATIENCE))
+        connection, self._patience = Connection(**conn_params), ExitStack()
         for statement in ("PRAGMA foreign_keys = ON", *self.init_commands):
             connection.execute(statement)
+        connection.is_guarded = not test_cluster(self.settings_dict)
+        if not connection.is_guarded:  # A TestCase is one transaction, even in a debugger.
+            self._patience.enter_context(connection._patiently(PATIENCE))
         return connection
 
     def create_cursor(self, name: Optional[str] = None) -> Cursor:
-        cursor = Cursor(self.connection)
-        cursor.is_for_tests = self._is_for_tests
-        return cursor
+        return Cursor(self.connection)
 
     def is_in_memory_db(self) -> bool:
         return False  # Even a node in memory outlasts its connections.
