@@ -12,7 +12,7 @@ _NAMES = {*FUNCTIONS, *AGGREGATES, *MISSING}
 MENTION = re.compile(rf"\b({'|'.join(_NAMES)}|REGEXP)\b(?!\")", re.IGNORECASE)
 _AGGREGATION = "|".join([*AGGREGATES, r"AVG|COUNT|MIN|MAX|\w*SUM|TOTAL|\w*GROUP_\w+|\w+_AGG|OVER"])
 _BEFORE_TABLES = {".", "EXISTS", "INTO", "RECURSIVE", "REFERENCES", "TABLE", "VIEW", "WITH"}
-_SIMPLE = re.compile(r'[?:]?[\w.]+|("[^"]*"\.?)+')
+_SIMPLE = re.compile(r'\(([?:]?[\w.]+|("[^"]*"\.?)+)\)')
 
 
 def expand(sql: str, params: Any = ()) -> tuple[str, Any]:
@@ -64,35 +64,31 @@ class _Expansion:
 
     def _item(self) -> str:
         before, name, token = self._words[self._at - 1], self._words[self._at], self._take()
-        called = self._tokens[self._at] == "("
         if token == "(":
             return f"({self.until(')')}{self._take()}"
         if token == "?":
             self.count += 1
             return f"?{self.count}"
-        is_expanded = called and before == "," and self._tokens[self._at + 1].startswith("'(")
-        if name == "REGEXP" and not is_expanded:
+        if name == "REGEXP":  # An expansion has this name in brackets.
             raise NotSupportedError("REGEXP differs from Python's on KissVDB: use the lookup regex")
-        if name not in _NAMES or not called or before in _BEFORE_TABLES:
+        if name not in _NAMES or self._tokens[self._at] != "(" or before in _BEFORE_TABLES:
             return token
         if name in MISSING:
             raise NotSupportedError(f"KissVDB has no function {name}: compute the value in Python")
         return f"(+({self._call(name)}))"  # Like a function's result, this has no affinity.
 
     def _call(self, name: str) -> str:
-        start, values, clauses = self._at, [], ""
+        start, values, template = self._at - 1, [], AGGREGATES.get(name) or FUNCTIONS[name]
         while self._take() in ("(", ","):
-            values.append(self.until(",", ")").strip())
-        if name in AGGREGATES:
-            while self._words[self._at] in ("FILTER", "OVER"):
-                clauses += f" {self._take()} {self._item()}"
-            return _fill(AGGREGATES[name], [f"({','.join(values)})", clauses])
-        template = FUNCTIONS[name]
+            values.append(f"({self.until(',', ')').strip()})")
+        values += [""] if name in AGGREGATES else []
+        while name in AGGREGATES and self._words[self._at] in ("FILTER", "OVER"):
+            values[-1] += f" {self._take()} {self._item()}"
         if not isinstance(template, str):
             given = signature(template).bind(*values).arguments.items()
             template = template(*(k[0] == "_" or self._constant(k, sql) for k, sql in given))
             values = [sql for key, sql in given if key[0] == "_"]
-        elif {f"${i}" for i, sql in enumerate(values) if sql} != {*re.findall(r"\$\d", template)}:
+        elif sum(sql != "()" for sql in values) != len({*re.findall(r"\$\d", template)}):
             raise OperationalError(f"wrong number of arguments to function {name}()")
         # A subquery evaluates an argument once, but cannot aggregate or be part of the schema.
         aggregates = any(re.fullmatch(_AGGREGATION, word) for word in self._words[start : self._at])
@@ -101,9 +97,10 @@ class _Expansion:
             repeated = template.count(f"${i}") > 1 and not _SIMPLE.fullmatch(sql)
             if repeated and {"RANDOM", "RANDOMBLOB"} & {*all_tokens(sql.upper())}:
                 raise NotSupportedError(f"KissVDB cannot pass a random value to {name}")
-            columns += [f"{sql} AS _{i}"] if repeated and nest else []
-            values[i] = f"_{i}" if repeated and nest else f"({sql})"
-        body = _fill(template, values)
+            if repeated and nest:
+                columns.append(f"{sql} AS _{i}")
+                values[i] = f"_{i}"
+        body = re.sub(r"\$(\d)", lambda match: values[int(match[1])], template)
         return f"SELECT {body} FROM (SELECT {','.join(columns)})" if columns else body
 
     def _constant(self, name: str, sql: str) -> Any:
@@ -113,7 +110,3 @@ class _Expansion:
         if match[1] or match[2]:
             return self._params[match[2] or int(match[1]) - 1]
         return match[3] and unquote(match[3])
-
-
-def _fill(template: str, values: list[str]) -> str:
-    return re.sub(r"\$(\d)", lambda match: values[int(match[1])], template)

@@ -33,7 +33,7 @@ def search(pattern: Optional[str], ignore_case: bool) -> str:
     parsed = _parser.parse(str(pattern), re.IGNORECASE if ignore_case else 0)
     nodes = "" if parsed.state.flags & re.ASCII else repr(parsed)
     large = r"\w or \b" if re.search("_WORD|_BOUND", nodes) else r"\d" if "_DIGIT" in nodes else ""
-    found = unless_nul("$0", f"regexp('{_sequence(parsed, parsed.state.flags, large, True)}',$0)")
+    found = unless_nul("$0", f"[regexp]('{_sequence(parsed, parsed.state.flags, large, True)}',$0)")
     unknown = _ranges(re.compile(f"(?:{_UNKNOWN[large]})+"), "")
     cause = f"KissVDB cannot match {large} beyond ASCII: begin with (?a), or list the characters"
     return f"iif($0 GLOB '*[{unknown}]*',{failure(cause)},{found})" if large else found
