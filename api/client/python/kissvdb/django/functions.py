@@ -1,61 +1,80 @@
 """Django's functions as SQL. $0, $1 and $2 are the arguments that are not constants."""
 
-from typing import Callable, Union
+from functools import partial
+from typing import Any, Callable, Union
 
 from ..dbapi import OperationalError
 from .regex import failure, search, unless_nul
 from .zones import shift
 
-_PARTS = dict(year="Y", month="m", day="d", hour="H", minute="M", second="S")
-_PARTS |= dict(iso_year="G", week="V", iso_week_day="u")
-_NUMBERS = {part: f"strftime('%{code}',@)+0" for part, code in _PARTS.items()}
-_NUMBERS |= dict(quarter="(strftime('%m',@)+2)/3", week_day="strftime('%w',@)+1")
-_DATES = {
-    "year": "date(@,'start of year')",
-    "quarter": "date(@,'start of year',((strftime('%m',@)-1)/3*3)||' months')",
-    "month": "date(@,'start of month')",
-    "week": "date(@,'-6 days','weekday 1')",
-    "day": "date(@)",
-}
+_FRACTION = "CAST(round(('0'||substr($0,20,7))*1e6) AS INT)"
+_DECIMALS = "replace(printf('.%06d',@),'.000000','')"
+_CODES = dict(year="Y", month="m", day="d", iso_year="G", week="V", iso_week_day="u")
+_DATE_PARTS = {part: f"strftime('%{code}',@)+0" for part, code in _CODES.items()}
+_DATE_PARTS |= dict(quarter="(strftime('%m',@)+2)/3", week_day="strftime('%w',@)+1")
+_TIME_PARTS = {part: f"strftime('%{part[0].upper()}',@)+0" for part in ("hour", "minute", "second")}
+_TIME_PARTS["microsecond"] = _FRACTION
+_DATES = {part: f"date(@,'start of {part}')" for part in ("year", "month", "day")}
+_DATES["quarter"] = "date(@,'start of year',((strftime('%m',@)-1)/3*3)||' months')"
+_DATES["week"] = "date(@,'-6 days','weekday 1')"
 _CLOCKS = dict(hour="%H:00:00", minute="%H:%M:00", second="%H:%M:%S")
 _TIMES = {part: f"strftime('{clock}',@)" for part, clock in _CLOCKS.items()}
 _DATETIMES = {part: f"strftime('%F {clock}',@)" for part, clock in _CLOCKS.items()}
 _DATETIMES |= {part: f"{date}||' 00:00:00'" for part, date in _DATES.items()}
+_CASTS = dict(date="date(@)", time=f"time(@)||{_DECIMALS.replace('@', _FRACTION)}")
+
+# SQLite and Django agree only on these forms. SQLite also takes numbers, "now" and February 30.
+_CLOCK = r"([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d*)?"
+_MATCHES = "printf('%s',$0)=$0 AND [regexp]('^@$',$0)"  # A blob or a text with a NUL does not.
+_IS_DATE = "date($0,'+0 days')=$0 AND date($0)>'0001'"
+_IS_TIME = _MATCHES.replace("@", _CLOCK)
+_IS_DATETIME = _MATCHES.replace("@", rf".{{10}} {_CLOCK}((\+|-)[0-9:]*)?")
+_IS_DATETIME += " AND " + _IS_DATE.replace("$0", "substr($0,1,10)")
+_MALFORMED = failure("KissVDB needs a valid date or time of the right type here")
+_IN_RANGE = f"coalesce(nullif(max(@,'0001'),'0001'),{failure('date value out of range')})"
+_SECONDS = "substr($0,1,19)"
+_DATED = "('2000-01-01 '||$0)"
 
 
-def _local(templates: dict[str, str], kind: str, zone: str = "", stored: str = "") -> str:
+def _by_form(results: dict[str, str]) -> str:
+    """Return the result for the form that $0 has. Fail if it has none and is not NULL."""
+    cases = " ".join(f"WHEN {form} THEN {result}" for form, result in results.items())
+    return f"CASE {cases} WHEN $0 NOTNULL THEN {_MALFORMED} END"
+
+
+def _local(templates: dict[str, str], kind: str, _: Any, zone: str = "", stored: str = "") -> str:
     """Put $0 in place of a template's @: in another zone, and without its fraction."""
     if kind not in templates:
         raise OperationalError(f"Unsupported lookup type: {kind!r}")
-    time = "substr($0,1,19)"
+    result = local = templates[kind].replace("@", _SECONDS)
     if zone and stored and zone != stored:
-        moved = _in_range(f"datetime({time},{shift('$0', zone, stored)}||' seconds')")
-        time = f"iif(date({time}) NOTNULL,{moved},NULL)"
-    return templates[kind].replace("@", time)
+        moved = f"datetime({_SECONDS},{shift('$0', zone, stored)}||' seconds')"
+        local = templates[kind].replace("@", _IN_RANGE.replace("@", moved))
+    results = {_IS_DATE: result} if kind in _DATE_PARTS and not stored else {}
+    results[_IS_DATETIME] = "NULL" if templates is _TIME_PARTS else local
+    takes_times = templates in (_TIMES, _TIME_PARTS)
+    return _by_form(results | {_IS_TIME: result.replace("$0", _DATED) if takes_times else "NULL"})
 
 
-def _in_range(time: str) -> str:
-    """Return a time, or fail outside the years 1 to 9999, as Python does."""
-    return f"coalesce(nullif(max({time},'0001'),'0001'),{failure('date value out of range')})"
-
-
-def _fraction(time: str) -> str:
-    return f"CAST(round(('0'||substr({time},20,7))*1e6) AS INT)"
-
-
-def _decimals(microseconds: str) -> str:
-    return f"replace(printf('.%06d',{microseconds}),'.000000','')"
-
-
-def _add(time: str, sign: str, duration: str) -> str:
-    """Return a date or a time, moved as Python does: a date moves only by the whole days."""
-    days = f"{sign}({duration}/86400000000-({duration}%86400000000<0))"
-    date = _in_range(f"date({time},({days})||' days')")
-    micros = f"({_fraction(time)}{sign}{duration})"
+def _add(sign: str) -> str:
+    """Move $0 by $1 microseconds as Python does: a date moves only by the whole days."""
+    date = _IN_RANGE.replace("@", f"date($0,({sign}($1/86400000000-($1%86400000000<0)))||' days')")
+    micros = f"({_FRACTION}{sign}$1)"
     seconds = f"{micros}/1000000-({micros}%1000000<0)"
-    moved = _in_range(f"datetime(substr({time},1,19),({seconds})||' seconds')")
-    decimals = _decimals(f"({micros}%1000000+1000000)%1000000")
-    return f"iif({time} GLOB '* *',{moved}||{decimals},iif({time} GLOB '*-*',{date},NULL))"
+    moved = _IN_RANGE.replace("@", f"datetime({_SECONDS},({seconds})||' seconds')")
+    decimals = _DECIMALS.replace("@", f"({micros}%1000000+1000000)%1000000")
+    return _by_form({_IS_DATETIME: f"{moved}||{decimals}", _IS_DATE: date, _IS_TIME: "NULL"})
+
+
+def _difference(time: str, *forms: str) -> str:
+    """Return the microseconds from $1 to $0, which must have the same form."""
+    micros = f"(unixepoch({_SECONDS})*1000000+{_FRACTION})".replace("$0", time)
+    results = {f"{form} AND {_swap(form)}": f"{micros}-{_swap(micros)}" for form in forms}
+    return _by_form(results | {"$1 ISNULL": "NULL"})
+
+
+def _swap(template: str) -> str:
+    return "$1".join(part.replace("$1", "$0") for part in template.split("$0"))
 
 
 def _variance(lost_degrees: int) -> str:
@@ -69,19 +88,14 @@ def _variance(lost_degrees: int) -> str:
 _BITWISE = dict(BIT_AND="min", BIT_OR="max", BIT_XOR="sum")  # what each applies to a bit
 _BITS = "|".join(f"((@($0>>{bit}&1)$1&1)<<{bit})" for bit in range(64))
 _BY_ZERO = failure("division by zero")
-_ARITHMETIC = {  # The types of the values tell times, which are text, from microseconds.
-    "+": f"CASE typeof($0)||typeof($1) WHEN 'textinteger' THEN {_add('$0', '+', '$1')} "
-    f"WHEN 'integertext' THEN {_add('$1', '+', '$0')} WHEN 'integerinteger' THEN $0+$1 END",
-    "-": f"CASE typeof($0)||typeof($1) WHEN 'textinteger' THEN {_add('$0', '-', '$1')} "
-    "WHEN 'integerinteger' THEN $0-$1 END",
+_IS_VOID = "$0+$1 ISNULL OR 'real' IN (typeof($0),typeof($1)) AND 0 NOT IN ($0,$1)"
+_MOVES = "typeof($1)='integer'"  # The types of the values tell times from microseconds.
+_ARITHMETIC = {
+    "+": _by_form({_IS_VOID: "NULL", _MOVES: _add("+"), _swap(_MOVES): _swap(_add("+"))}),
+    "-": _by_form({_IS_VOID: "NULL", _MOVES: _add("-")}),
     "*": "$0*$1",
     "/": f"CAST($0 AS REAL)/iif($1=0 AND $0 NOTNULL,{_BY_ZERO},$1)",
 }
-_NUMBERS["microsecond"] = _fraction("$0")
-_EXACT_TIME = {"": f"time(@)||{_decimals(_fraction('$0'))}"}
-_MICROSECONDS = f"(unixepoch(substr($0,1,19))*1000000+{_fraction('$0')})"
-_DIFFERENCE = f"{_MICROSECONDS}-{_MICROSECONDS.replace('$0', '$1')}"
-_DATED = "('2000-01-01 '||$0)"
 _PADDING = "substr(replace(hex(zeroblob($1)),'00',$2),1,max($1-length($0),0))"
 _KEPT = "iif($1<0,max(length($0)+$1,0),$1)"
 _REVERSAL = "SELECT $0||'','' UNION ALL SELECT substr(_a,2),substr(_a,1,1)||_b FROM _r WHERE _a>''"
@@ -89,16 +103,16 @@ _HEX = "substr(hex(randomblob(8)),1,%d)"
 
 #: A template, or a function that returns one. The parameter _ of such a function is no constant.
 FUNCTIONS: dict[str, Union[str, Callable[..., str]]] = {
-    "DJANGO_DATE_EXTRACT": lambda kind, _: _local(_NUMBERS, kind),
-    "DJANGO_DATETIME_EXTRACT": lambda kind, _, zone, stored: _local(_NUMBERS, kind, zone, stored),
-    "DJANGO_TIME_EXTRACT": lambda kind, _: _local(_NUMBERS, kind).replace("$0", _DATED),
-    "DJANGO_DATE_TRUNC": lambda kind, _, zone, stored: _local(_DATES, kind, zone, stored),
-    "DJANGO_DATETIME_TRUNC": lambda kind, _, zone, stored: _local(_DATETIMES, kind, zone, stored),
-    "DJANGO_TIME_TRUNC": lambda kind, _, zone, stored: _local(_TIMES, kind, zone, stored),
-    "DJANGO_DATETIME_CAST_DATE": lambda _, zone, stored: _local(_DATES, "day", zone, stored),
-    "DJANGO_DATETIME_CAST_TIME": lambda _, zone, stored: _local(_EXACT_TIME, "", zone, stored),
-    "DJANGO_TIMESTAMP_DIFF": _DIFFERENCE,
-    "DJANGO_TIME_DIFF": _DIFFERENCE.replace("$0", _DATED).replace("$1", _DATED.replace("$0", "$1")),
+    "DJANGO_DATE_EXTRACT": partial(_local, _DATE_PARTS | _TIME_PARTS),
+    "DJANGO_DATETIME_EXTRACT": partial(_local, _DATE_PARTS | _TIME_PARTS),
+    "DJANGO_TIME_EXTRACT": partial(_local, _TIME_PARTS),
+    "DJANGO_DATE_TRUNC": partial(_local, _DATES),
+    "DJANGO_DATETIME_TRUNC": partial(_local, _DATETIMES),
+    "DJANGO_TIME_TRUNC": partial(_local, _TIMES),
+    "DJANGO_DATETIME_CAST_DATE": partial(_local, _CASTS, "date"),
+    "DJANGO_DATETIME_CAST_TIME": partial(_local, _CASTS, "time"),
+    "DJANGO_TIMESTAMP_DIFF": _difference("$0", _IS_DATETIME, _IS_DATE),
+    "DJANGO_TIME_DIFF": _difference(_DATED, _IS_TIME),
     "DJANGO_FORMAT_DTDELTA": lambda operator, _, __: _ARITHMETIC[operator],
     "DJANGO_REGEXP": lambda _, pattern, lookup: search(pattern, ignore_case=lookup == "iregex"),
     "BITXOR": "($0|$1)-($0&$1)",
