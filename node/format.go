@@ -316,14 +316,13 @@ func (f *formats) discover(ctx context.Context) {
 	}
 }
 
-// explainLimit adds the limit of the given record format to the refusal of a write, and returns other errors unchanged.
-// The caller passes the write's own format, because the log may reach a newer format before the refusal arrives.
-func explainLimit(err error, format uint64) error {
+// explainLimit adds the limit to the refusal of a write whose record format names none, and returns other errors unchanged.
+func explainLimit(err error) error {
 	refusal, ok := errors.AsType[*fault.Error](err)
 	if !ok {
 		return err
 	}
-	return sqlite.NameValueLimit(refusal, format >= record.FormatLargeValues)
+	return sqlite.NameOldValueLimit(refusal)
 }
 
 // checkJoiningFormat returns an error if the joining node that sent encodedInfo would not understand the

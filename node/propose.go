@@ -159,7 +159,7 @@ func (n *Node) sendSQL(ctx context.Context, h record.Header, p *proposal, w *Wri
 		case withdrawn, sqltx.IsLockTimeout(&res):
 			return res, late.At(res.Offset)
 		default:
-			return res, explainLimit(err, h.Format)
+			return res, explainLimit(err)
 		}
 	}
 }

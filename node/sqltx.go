@@ -143,7 +143,6 @@ func (t *SQLTransaction) local() sqltx.Handle { return t.s.n.fsm.SQLTransaction(
 // Exec is like SQL.Exec, but runs within the transaction and also accepts a savepoint statement. If the
 // statements fail, the transaction stays open, unless they exceed a limit or roll it back.
 func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) (record.Result, error) {
-	format := t.s.n.formats.used()
 	op, data, err := t.encode(ctx, x)
 	if err != nil {
 		return record.Result{}, err
@@ -151,7 +150,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) 
 	a, drafted := t.draft(ctx, op, data)
 	if !drafted {
 		if a, err = t.log(ctx, op, data, a.Position.Step, w); err != nil {
-			return record.Result{}, err
+			return record.Result{}, explainLimit(err)
 		}
 	}
 	if a.Exceeded {
@@ -163,7 +162,7 @@ func (t *SQLTransaction) Exec(ctx context.Context, x *record.SQLExec, w *Write) 
 	}
 	t.advance(&a)
 	if a.Result.Fault != nil {
-		return a.Result, explainLimit(a.Result.Fault.At(a.Result.Offset), format)
+		return a.Result, explainLimit(a.Result.Fault.At(a.Result.Offset))
 	}
 	return a.Result, nil
 }

@@ -257,6 +257,58 @@ func TestLargeValuesAwaitUpgrade(t *testing.T) {
 	}
 }
 
+// TestOlderWritesKeepTheirLimit checks that a refusal names the limit of the write's own format, although the node has
+// learned of the newer format in the meantime.
+func TestOlderWritesKeepTheirLimit(t *testing.T) {
+	t.Parallel()
+	var format atomic.Uint64
+	format.Store(record.FormatLargeValues - 1)
+	c := harness.StartWithFormat(t, &format)
+	first, last := c.Members()[0], c.Members()[2]
+	transferLeadership(c, first.ID)
+	first.CallSQL(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	db := first.Node.SQL
+	insert := func() *record.SQLExec {
+		return record.NewSQLExec(record.SQLStatement{SQL: []byte("INSERT INTO t VALUES (randomblob(3000000))")})
+	}
+	exec := func(key string) error {
+		w := &node.Write{}
+		if err := w.SetIdempotencyKey(nil, key); err != nil {
+			return err
+		}
+		_, err := db.Exec(c.Context(), insert(), w)
+		return err
+	}
+	expectOldLimit := func(write string, err error) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), "may have 2 MiB until all members are upgraded") {
+			t.Errorf("%s has ended with %v", write, err)
+		}
+	}
+	expectOldLimit("a write before the upgrade", exec("retried"))
+
+	// The transaction holds the write lock, so that the queued write runs only after the upgrade.
+	tx, _, err := db.Begin(c.Context(), nil, record.SQLImmediate, node.MaxSQLTimeout, &node.Write{})
+	c.Must(err)
+	queued := make(chan error, 1)
+	go func() { queued <- exec("queued") }()
+	c.WaitFor("the write to wait for the lock", func() error {
+		if db.Transactions().Waiting == 0 {
+			return errors.New("it does not")
+		}
+		return nil
+	})
+	last.Kill()
+	upgrade(c, last, &format)
+	c.Must(first.Node.UseFormat(c.Context(), record.FormatLargeValues))
+
+	_, err = tx.Exec(c.Context(), insert(), &node.Write{}) // The refusal ends the transaction.
+	expectOldLimit("a step of a transaction that began before the upgrade", err)
+	expectOldLimit("a write that has waited during the upgrade", <-queued)
+	expectOldLimit("a retry after the upgrade", exec("retried"))
+	c.Must(exec("new"))
+}
+
 // slowMachine applies each entry late while slow is true.
 type slowMachine struct {
 	*fsm.FSM

@@ -316,7 +316,7 @@ const (
 	// references that its changes may have broken.
 	FormatChangedKeys = 16
 
-	// FormatLargeValues is the format from which an SQL value or row may have 8 MiB instead of 2 MiB, and a write may
-	// return any one row.
+	// FormatLargeValues is the format from which an SQL value or row may have 8 MiB instead of 2 MiB, the refusal of
+	// a larger one names that limit, and a write may return any one row.
 	FormatLargeValues = 16
 )

@@ -73,8 +73,8 @@ func TestRefused(t *testing.T) {
 		{"INSERT INTO t(a, b) VALUES (3, 0)", "CHECK constraint failed: b > 0"},
 		{"INSERT INTO child(t) VALUES (9)", "FOREIGN KEY constraint failed"},
 		{"INSERT INTO child(later) VALUES (9)", "FOREIGN KEY constraint failed"},
-		{"INSERT INTO t(a) VALUES (zeroblob(1000000000))", "string or blob too big"},
-		{"INSERT INTO t(a) VALUES (randomblob(1000000000))", "string or blob too big"},
+		{"INSERT INTO t(a) VALUES (zeroblob(1000000000))", tooBig + ": a value or a row may have 8 MiB"},
+		{"INSERT INTO t(a) VALUES (randomblob(1000000000))", tooBig + ": a value or a row may have 8 MiB"},
 		{"SELECT abs(-9223372036854775808)", "integer overflow"},
 		{"CREATE INDEX x ON t(random())", "non-deterministic functions prohibited in index expressions"},
 	} {

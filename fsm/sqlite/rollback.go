@@ -36,7 +36,7 @@ func (w *writer) refuse(cause error, op *operation) (*fault.Error, error) {
 		f = errGrowth
 	}
 	w.forgetSchema()
-	return locate(*f, cause), w.rollbackRecord()
+	return nameValueLimit(locate(*f, cause), op.rules), w.rollbackRecord()
 }
 
 // refusePanic is like refuse, but handles a panic of the engine, which requires a new connection. measured is

@@ -63,6 +63,7 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		res, o.changes, err = s.exec(step)
 	case step.Op == record.StepCheck:
 		res.Fault, err = s.checkKeys(step.rules())
+		res.Fault = nameValueLimit(res.Fault, step.rules())
 	default:
 		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
 		res.Fault, err = s.endAfter(s.savepoint(step))

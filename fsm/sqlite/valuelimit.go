@@ -27,16 +27,28 @@ func (c *conn) limitValues(rules rules) (restore func()) {
 	return func() { c.unlessAbandoned(func() { c.db.Limit(sqlite3.LIMIT_LENGTH, MaxValueBytes) }) }
 }
 
-// NameValueLimit returns a copy of f that names the limit if a write was refused for a value or a row that is too large. It
-// returns other faults unchanged. isUpgraded says whether the write has had record.FormatLargeValues.
-func NameValueLimit(f *fault.Error, isUpgraded bool) *fault.Error {
-	const tooBig = "string or blob too big"
-	if f.SQLiteCode != codeName(sqlite3.TOOBIG.ExtendedCode()) || !strings.HasSuffix(f.Message, tooBig) {
+// nameValueLimit returns a copy of f that names the limit, if f refuses a value or a row under rules that allow large
+// values. It returns other faults unchanged, because the results of older formats must keep their bytes.
+func nameValueLimit(f *fault.Error, rules rules) *fault.Error {
+	if !rules.largeValues {
 		return f
 	}
-	limit := fmt.Sprintf("%d MiB", MaxValueBytes>>20)
-	if !isUpgraded {
-		limit = fmt.Sprintf("%d MiB until all members are upgraded, and then %s", maxOldValueBytes>>20, limit)
+	return withValueLimit(f, fmt.Sprintf("%d MiB", MaxValueBytes>>20))
+}
+
+// NameOldValueLimit returns a copy of f that names the limit, if f is the result of a write that was refused for a value or
+// a row before record.FormatLargeValues. It returns other faults unchanged. Later formats name their limit in the result, so
+// the caller need not know the format under which the write has run.
+func NameOldValueLimit(f *fault.Error) *fault.Error {
+	const limit = "%d MiB until all members are upgraded, and then %d MiB"
+	return withValueLimit(f, fmt.Sprintf(limit, maxOldValueBytes>>20, MaxValueBytes>>20))
+}
+
+// withValueLimit returns a copy of f with the given limit, if f refuses a value or a row and names no limit yet.
+func withValueLimit(f *fault.Error, limit string) *fault.Error {
+	const tooBig = "string or blob too big"
+	if f == nil || f.SQLiteCode != codeName(sqlite3.TOOBIG.ExtendedCode()) || !strings.HasSuffix(f.Message, tooBig) {
+		return f
 	}
 	named := *f
 	named.Message += ": a value or a row may have " + limit

@@ -27,8 +27,9 @@ func TestValueLimit(t *testing.T) {
 	const rowHeader = 6
 	for _, format := range []uint64{15, 16, 15, 16} {
 		limit := map[uint64]int{15: 2 << 20, 16: 8 << 20}[format]
+		refusal := map[uint64]string{15: tooBig, 16: tooBig + ": a value or a row may have 8 MiB"}[format]
 		r.format = format
-		for excess, want := range []string{"", tooBig} {
+		for excess, want := range []string{"", refusal} {
 			size := limit + excess
 			for i, write := range [][]byte{
 				sql(fmt.Sprintf("INSERT INTO t(a) VALUES (length(randomblob(%d)))", size)),
