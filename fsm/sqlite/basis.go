@@ -73,7 +73,7 @@ func (r *Reader) Observe(ctx context.Context, x *record.SQLStatement) (res recor
 	var keys []watch.Key
 	if reads.Pragma || syntax.FirstWord(string(x.SQL)) == "PRAGMA" {
 		reads.Pages.Add(watch.EveryCommit)
-	} else if hasKeys {
+	} else if hasKeys && !b.Random { // Keys need audits, which can neither confirm a random result nor foresee its cost.
 		if keys, err = r.keysOf(&seeks); err != nil {
 			return res, b, err
 		}

@@ -106,12 +106,17 @@ func TestAuditRepairsAMissedUpdate(t *testing.T) {
 	})
 }
 
-func TestRandomRowsAreNoMissedUpdate(t *testing.T) {
+// TestRandomStatementIsNotAudited checks that a statement with random numbers has only runs that are charged. It could
+// otherwise be quick in its first run, and slow in its audits.
+func TestRandomStatementIsNotAudited(t *testing.T) {
 	inAuditTest(t, func(a *auditTest) {
 		r := a.follow(Statement{SQLStatement: statementOf("SELECT random() FROM t WHERE id = 1")})
 		a.write("UPDATE t SET x = x + 1 WHERE id = 2")
-		if run := a.audit(r); run.Audits != 1 || run.Missed != 0 {
-			a.t.Errorf("the audit is %+v", run)
+		if !a.isDueWithin(r, DefaultAuditInterval) || r.query.NeedsOnlyAudit() {
+			a.t.Fatal("the write has not caused a run")
+		}
+		if run, err := r.query.Next(a.t.Context(), r); err != nil || !run.Executed || run.Audits != 0 || run.Missed != 0 {
+			a.t.Errorf("the run is %+v, with the error %v", run, err)
 		}
 	})
 }
