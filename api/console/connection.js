@@ -1,6 +1,7 @@
+import { FailedCopies } from './copies.js';
 import { h } from './dom.js';
 import { t } from './i18n.js';
-import { control, copiedTables, droppedTable, setting, statements } from './script.js';
+import { control, setting, statements, tableChange } from './script.js';
 
 const KEYS_OFF = 'PRAGMA foreign_keys=OFF';
 
@@ -15,8 +16,7 @@ export class Connection {
   #deferred = false;
   /** Whether the user has asked for legacy_alter_table, after which DROP TABLE must not cascade. */
   #legacy = false;
-  /** @type {Set<string>} The tables whose rows could not be copied. */
-  #uncopied = new Set();
+  #failedCopies = new FailedCopies();
 
   /** Whether foreign keys are off. The setting lasts until the tab closes. */
   get #off() { return sessionStorage.getItem('keys-off') === 'true'; }
@@ -54,22 +54,18 @@ export class Connection {
    */
   async run(text, open, send) {
     const all = [...statements(text)].map(({ tokens, start, end }) => ({ tokens, sql: text.slice(start, end) }));
-    const copied = all.flatMap(({ tokens }) => copiedTables(tokens));
-    for (const table of copied) this.#uncopied.delete(table);
-    if (all.some(({ tokens }) => this.#uncopied.delete(droppedTable(tokens)))) {
-      throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
-    }
-    const { script, numbers, off } = this.#plan(all, open);
-    try {
-      const result = await send(script.join('\n;')); // A statement may end with a comment.
-      this.#off = off;
-      return result;
-    } catch (/** @type {any} */ error) {
-      for (const table of copied) this.#uncopied.add(table);
-      const number = numbers[error.operation];
-      if (number) error.message = error.message.replace(/^statement \d+/, `statement ${number}`);
-      throw error;
-    }
+    return this.#failedCopies.guard(all.map(({ tokens }) => tokens), async () => {
+      const { script, numbers, off } = this.#plan(all, open);
+      try {
+        const result = await send(script.join('\n;')); // A statement may end with a comment.
+        this.#off = off;
+        return result;
+      } catch (/** @type {any} */ error) {
+        const number = numbers[error.operation];
+        if (number) error.message = error.message.replace(/^statement \d+/, `statement ${number}`);
+        throw error;
+      }
+    });
   }
 
   /**
@@ -92,7 +88,7 @@ export class Connection {
         off = !on;
         this.#off ||= off;
       }
-      const guarded = droppedTable(tokens) && (off || this.#legacy);
+      const guarded = tableChange(tokens).verb === 'drop' && (off || this.#legacy);
       const sent = guarded ? [KEYS_OFF, sql] : [sql];
       if (guarded && !off) sent.push('PRAGMA foreign_keys=ON');
       script.push(...sent);

@@ -29,6 +29,9 @@ const GRAMMAR = [
 ];
 const PATTERNS = GRAMMAR.map(([verb, pattern]) => ({ verb, pattern: new RegExp(`^${pattern}$`) }));
 
+/** The tokens of a FROM clause that a table may follow. */
+const BEFORE_TABLE = ['from', 'join', ',', '('];
+
 /** Yields the statements of a text: their tokens with ASCII letters in lower case, and their range.
  *  @type {(text: string) => Generator<{tokens: string[], start: number, end: number}, void>} */
 export function* statements(text) {
@@ -68,7 +71,7 @@ export function control(tokens) {
 function unquote(name) {
   const quote = name[0];
   if (quote === '[') return name.slice(1, -1);
-  return '\'"`'.includes(quote) ? name.slice(1, -1).split(quote + quote).join(quote) : name;
+  return /['"`]/.test(quote) ? name.slice(1, -1).split(quote + quote).join(quote) : name;
 }
 
 /** Returns the pragma that a statement sets, and its value as a boolean. The name is empty for other statements.
@@ -88,18 +91,27 @@ export function setsReferences(text) {
   return ['foreign_keys', 'defer_foreign_keys', 'legacy_alter_table'].includes(setting(first?.tokens ?? []).name);
 }
 
-/** Returns the table of a DROP TABLE, or an empty string for other statements.
- *  @param {string[]} tokens */
-export function droppedTable(tokens) {
-  return tokens[0] === 'drop' && tokens[1] === 'table' ? unquote(tokens[tokens.length - 1]) : '';
-}
+/**
+ * @typedef {object} TableChange what a statement does to a table
+ * @property {'fill' | 'rename' | 'drop' | 'other'} verb
+ * @property {string} name
+ * @property {string} newName the name after a rename, or an empty string
+ * @property {string[]} sources the tables from which an INSERT or a CREATE TABLE fills it, and perhaps some other names
+ */
 
-/** Returns the names after FROM in an INSERT or a CREATE TABLE.
- *  @param {string[]} tokens */
-export function copiedTables(tokens) {
-  if (!tokens.includes('into') && !tokens.includes('table')) return [];
-  const names = tokens.map((token, i) => (token === 'from' ? tokens[tokens[i + 2] === '.' ? i + 3 : i + 1] : ''));
-  return names.filter(Boolean).map(unquote);
+/** @type {(tokens: string[]) => TableChange} */
+export function tableChange(tokens) {
+  const words = tokens.filter(token => !['if', 'not', 'exists'].includes(token));
+  const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
+  const [first] = outline(tokens);
+  const start = /^(insert|replace|into)$/.test(first) ? words.indexOf('into') : words.slice(0, 3).indexOf('table');
+  const change = { name: nameAt(start + 1), newName: '', sources: [] };
+  if (start < 0) return { ...change, verb: 'other' };
+  if (first === 'drop') return { ...change, verb: 'drop' };
+  if (words.slice(-3, -1).join(' ') === 'rename to') return { ...change, verb: 'rename', newName: nameAt(words.length - 1) };
+  const from = words.indexOf('from');
+  const names = words.flatMap((word, i) => (from >= 0 && i >= from && BEFORE_TABLE.includes(word) ? [nameAt(i + 1)] : []));
+  return { ...change, verb: 'fill', sources: names.filter(name => name && name !== change.name) };
 }
 
 /** Splits `text` at the statements that control a transaction. An invalid control statement counts as `other`, and is
@@ -136,7 +148,15 @@ function outline(tokens) {
     else if (depth === 0) outer.push(token);
   }
   if (outer[0] !== 'with') return outer;
-  return outer.slice(outer.findIndex(token => /^(select|values|insert|into|update|delete)$/.test(token)));
+  const verb = outer.findIndex(token => /^(select|values|insert|into|update|delete)$/.test(token));
+  return verb < 0 ? outer : outer.slice(verb);
+}
+
+/** Returns whether a text begins with a statement that may be read-only.
+ *  @param {string} text */
+export function beginsWithQuery(text) {
+  const [first] = statements(text);
+  return /^(select|with|values|explain|pragma)$/.test(outline(first?.tokens ?? [])[0]);
 }
 
 /** Returns the statements of a text that drop an object or a column, or that delete or update without WHERE.

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 const read = path => readFileSync(new URL(path, import.meta.url), 'utf8');
 
 // Without a package.json, Node would not load the file as a module.
-const { control, destructive, endsWithRows, statements, steps } =
+const { beginsWithQuery, control, destructive, endsWithRows, statements, steps, tableChange } =
   await import(`data:text/javascript,${encodeURIComponent(read('script.js'))}`);
 
 for (const { sql, ...want } of JSON.parse(read('../client/testdata/transaction_control.json'))) {
@@ -44,3 +44,23 @@ for (const [sql, want] of Object.entries({
   'BEGIN; DELETE FROM t; SELECT * FROM t; COMMIT;': true,
   'DELETE FROM t RETURNING id': true,
 })) deepEqual([sql, endsWithRows(sql)], [sql, want]);
+
+for (const [sql, want] of Object.entries({
+  '/* first */ WITH n AS (SELECT 1) SELECT * FROM n': true,
+  'WITH n AS (SELECT 1 SELECT * FROM n': true, // Even a token that cannot write gets the syntax error.
+  'WITH n AS (SELECT 1) INSERT INTO t SELECT * FROM n': false,
+  '': false,
+})) deepEqual([sql, beginsWithQuery(sql)], [sql, want]);
+
+for (const [sql, want] of Object.entries({
+  'INSERT OR IGNORE INTO main."Copy" SELECT a, b FROM q, main.k JOIN (p)': ['fill', 'copy', '', 'q', 'k', '(', 'p'],
+  'WITH old AS (SELECT * FROM k) REPLACE INTO copy SELECT * FROM old': ['fill', 'copy', '', 'k', 'old'],
+  'CREATE TABLE IF NOT EXISTS copy AS SELECT * FROM k': ['fill', 'copy', '', 'k'],
+  'INSERT INTO k (a, b) VALUES (c, d)': ['fill', 'k', ''],
+  'INSERT INTO k SELECT * FROM k': ['fill', 'k', ''],
+  'ALTER TABLE [k] RENAME TO `old`': ['rename', 'k', 'old'],
+  'DROP TABLE IF EXISTS main.k': ['drop', 'k', ''],
+})) {
+  const [{ tokens }] = statements(sql), { verb, name, newName, sources } = tableChange(tokens);
+  deepEqual([sql, verb, name, newName, ...sources], [sql, ...want]);
+}

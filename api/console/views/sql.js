@@ -4,7 +4,7 @@ import { h, show } from '../dom.js';
 import { drafts } from '../drafts.js';
 import { sqlImportButton } from '../importcommand.js';
 import { fill } from '../list.js';
-import { destructive, endsWithRows, setsReferences, steps } from '../script.js';
+import { beginsWithQuery, destructive, endsWithRows, setsReferences, steps } from '../script.js';
 import { session } from '../session.js';
 import { listTables } from '../tables/schema.js';
 import { tableEntry } from '../tables/structure.js';
@@ -144,7 +144,7 @@ export async function sql(page) {
       const outdated = how === execute && !endsWithRows(statement);
       show(result, outcome.columns.length > 0 && table(outcome, outdated, signal));
       if (outcome.changed !== undefined) refreshSchema();
-      else if (how === execute && READS.test(statement) && steps(statement).length === 1) store('query', statement);
+      else if (how === execute && beginsWithQuery(statement) && steps(statement).length === 1) store('query', statement);
     } catch (/** @type {any} */ error) {
       if (signal.aborted) return;
       facts.textContent = '';
@@ -185,9 +185,6 @@ export async function sql(page) {
   });
 }
 
-/** Matches statements that may be read-only, after any leading comments. */
-const READS = /^(\s|--.*\n|\/\*[^]*?\*\/)*(SELECT|WITH|VALUES|EXPLAIN|PRAGMA)\b/i;
-
 /**
  * Runs a statement as a query, or if it writes, as a script.
  * @param {string} statement
@@ -198,7 +195,7 @@ const READS = /^(\s|--.*\n|\/\*[^]*?\*\/)*(SELECT|WITH|VALUES|EXPLAIN|PRAGMA)\b/
 async function send(statement, connection, transaction) {
   if (!transaction && connection.set(statement)) return { columns: [], rows: [], changed: 0 };
   try {
-    if (READS.test(statement) && !setsReferences(statement)) return await query(statement, transaction);
+    if (beginsWithQuery(statement) && !setsReferences(statement)) return await query(statement, transaction);
   } catch (/** @type {any} */ error) {
     if (error.code !== 'invalid_argument' && !/;\s*\S/.test(statement)) throw error;
   }
