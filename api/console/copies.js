@@ -1,15 +1,10 @@
 import { t } from './i18n.js';
 import { tableChange } from './script.js';
 
-/**
- * @typedef {object} Hold a table whose rows could not be copied
- * @property {string} source the table, or an empty string once the hold has ended
- * @property {string} target the table that was to get the rows, or an empty string if it has been dropped
- */
-
 /** Refuses once to drop a table whose copy has failed, under any later name. Decision 62 gives the reason. */
 export class FailedCopies {
-  /** @type {Hold[]} */ #holds = [];
+  /** @type {Map<string, string>} For each held table, the table that was to get its rows, or '' after that one's drop. */
+  #holds = new Map();
 
   /**
    * Calls `send`, which runs all statements or none, unless they drop a table that is held.
@@ -33,28 +28,35 @@ export class FailedCopies {
   /** Returns the holds that remain if the changes succeed. If they drop a table that is held, it ends that hold and throws.
    *  @param {import('./script.js').TableChange[]} changes */
   #foresee(changes) {
-    const holds = this.#holds.map(hold => ({ ...hold }));
+    // Holds share the object for their target, so that a change takes the same time however many there are.
+    const targets = new Map([...this.#holds.values()].map(name => [name, { name }]));
+    const holds = new Map([...this.#holds].map(([source, name]) => [source, { source, target: targets.get(name) }]));
     for (const { verb, name, newName, sources } of changes) {
-      for (const [i, hold] of holds.entries()) {
-        if (verb === 'drop' && hold.source === name) {
-          this.#holds.splice(i, 1);
-          throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
-        }
-        if (sources.includes(hold.source) && [name, ''].includes(hold.target)) hold.source = '';
-        if (verb === 'rename' && hold.source === name) hold.source = newName;
-        if (['drop', 'rename'].includes(verb) && hold.target === name) hold.target = newName;
+      const hold = holds.get(name), target = targets.get(name);
+      if (verb === 'drop' && hold) {
+        this.#holds.delete(hold.source);
+        throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
+      }
+      for (const source of sources) {
+        const awaited = holds.get(source)?.target?.name;
+        if (awaited === name || awaited === '') holds.delete(source);
+      }
+      if (verb === 'rename' && hold) {
+        holds.delete(name);
+        holds.set(newName, hold);
+      }
+      if (['drop', 'rename'].includes(verb) && target) {
+        target.name = newName;
+        targets.delete(name);
+        targets.set(newName, target);
       }
     }
-    return holds.filter(hold => hold.source);
+    return new Map([...holds].map(([source, { target }]) => [source, target?.name ?? '']));
   }
 
   /** Records a failed copy. A table that is held already keeps its target, for as long as that target exists.
    *  @type {(sources: string[], target: string) => void} */
   #hold(sources, target) {
-    for (const source of sources) {
-      const hold = this.#holds.find(hold => hold.source === source);
-      if (hold) hold.target ||= target;
-      else this.#holds.push({ source, target });
-    }
+    for (const source of sources) this.#holds.set(source, this.#holds.get(source) || target);
   }
 }

@@ -104,9 +104,11 @@ export function tableChange(tokens) {
   const words = tokens.filter(token => !['if', 'not', 'exists'].includes(token));
   const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
   const [first] = outline(tokens);
-  const start = /^(insert|replace|into)$/.test(first) ? words.indexOf('into') : words.slice(0, 3).indexOf('table');
+  // Both words are reserved, so they also mark a copy that has a syntax error.
+  const start = words.findIndex(word => word === 'into' || word === 'table');
   const change = { name: nameAt(start + 1), newName: '', sources: [] };
-  if (start < 0) return { ...change, verb: 'other' };
+  const isInert = first === 'explain' || TRIGGER.test(tokens.slice(0, 7).join(' '));
+  if (start < 0 || isInert) return { ...change, verb: 'other' };
   if (first === 'drop') return { ...change, verb: 'drop' };
   if (words.slice(-3, -1).join(' ') === 'rename to') return { ...change, verb: 'rename', newName: nameAt(words.length - 1) };
   const from = words.indexOf('from');

@@ -1,12 +1,16 @@
-// Runs the cases of script.js. TestConsoleScript starts it: node script.test.mjs
-import { deepEqual } from 'node:assert/strict';
+// Runs the cases of script.js and copies.js. TestConsoleScript starts it: node script.test.mjs
+import { deepEqual, ok, rejects } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 
 const read = path => readFileSync(new URL(path, import.meta.url), 'utf8');
 
 // Without a package.json, Node would not load the file as a module.
-const { beginsWithQuery, control, destructive, endsWithRows, statements, steps, tableChange } =
-  await import(`data:text/javascript,${encodeURIComponent(read('script.js'))}`);
+const moduleURL = source => `data:text/javascript,${encodeURIComponent(source)}`;
+const scriptURL = moduleURL(read('script.js'));
+const { beginsWithQuery, control, destructive, endsWithRows, statements, steps, tableChange } = await import(scriptURL);
+const { FailedCopies } = await import(moduleURL(read('copies.js')
+  .replace("'./script.js';", `"${scriptURL}";`)
+  .replace("'./i18n.js'", `"${moduleURL('export const t = String;')}"`)));
 
 for (const { sql, ...want } of JSON.parse(read('../client/testdata/transaction_control.json'))) {
   const got = [...statements(sql)].map(({ tokens }) => control(tokens));
@@ -63,4 +67,39 @@ for (const [sql, want] of Object.entries({
 })) {
   const [{ tokens }] = statements(sql), { verb, name, newName, sources } = tableChange(tokens);
   deepEqual([sql, verb, name, newName, ...sources], [sql, ...want]);
+}
+
+const tokensOf = sql => [...statements(sql)].map(({ tokens }) => tokens);
+const succeed = (copies, sql) => copies.guard(tokensOf(sql), async () => {});
+const fail = (copies, sql) => rejects(copies.guard(tokensOf(sql), () => Promise.reject(new Error('failed'))), /^Error: failed/);
+
+const COPY = 'INSERT INTO copy SELECT * FROM k';
+for (const [failed, later, isHeld, dropped = 'k'] of [
+  ['INSRT INTO copy SELECT * FROM k', '', true],
+  ['SELECT * INTO copy FROM k', '', true],
+  ['CREATE OR REPLACE TABLE copy AS SELECT * FROM k', '', true],
+  ['WITH old AS (SELECT * FROM k INSERT INTO copy SELECT * FROM old', '', true],
+  [COPY, `EXPLAIN ${COPY}`, true],
+  [COPY, `CREATE TRIGGER r AFTER INSERT ON q BEGIN ${COPY}; END`, true],
+  [COPY, 'INSERT INTO other SELECT * FROM k', true],
+  [COPY, 'ALTER TABLE k RENAME TO old', true, 'old'],
+  [COPY, `ALTER TABLE copy RENAME TO other; ${COPY}`, true],
+  [COPY, COPY, false],
+  [COPY, 'ALTER TABLE copy RENAME TO other; INSERT INTO other SELECT * FROM k', false],
+  [COPY, 'DROP TABLE copy; INSERT INTO other SELECT * FROM k', false],
+]) {
+  const copies = new FailedCopies();
+  await fail(copies, failed);
+  await succeed(copies, later);
+  if (isHeld) await rejects(succeed(copies, `DROP TABLE ${dropped}`), /Copying the rows/, `${failed}; ${later}`);
+  await succeed(copies, `DROP TABLE ${dropped}`);
+}
+
+{ // Each value after a FROM counts as a source. With quadratic work, this dump of 3 MB takes minutes.
+  const row = (_, i) => `INSERT INTO t VALUES ((SELECT id FROM p), ${i}, 'a${i}');`;
+  const dump = Array.from({ length: 50_000 }, row).join('');
+  const copies = new FailedCopies(), before = process.cpuUsage();
+  await fail(copies, dump);
+  await succeed(copies, dump);
+  ok(process.cpuUsage(before).user < 20e6, 'a dump that has failed takes more than 20 s of CPU time');
 }
