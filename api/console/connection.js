@@ -5,6 +5,9 @@ import { control, setting, statements, tableChange } from './script.js';
 
 const KEYS_OFF = 'PRAGMA foreign_keys=OFF';
 
+/** The holds outlast a view, because a user may look at the tables between a failed copy and the drop. */
+const failedCopies = new FailedCopies();
+
 /**
  * What a connection to SQLite would keep from one statement to the next, and the notice that foreign keys are off. The
  * nodes forget pragmas at each commit, so they are sent again. Decision 62 gives the reasons for the rules.
@@ -16,7 +19,6 @@ export class Connection {
   #deferred = false;
   /** Whether the user has asked for legacy_alter_table, after which DROP TABLE must not cascade. */
   #legacy = false;
-  #failedCopies = new FailedCopies();
 
   /** Whether foreign keys are off. The setting lasts until the tab closes. */
   get #off() { return sessionStorage.getItem('keys-off') === 'true'; }
@@ -54,7 +56,7 @@ export class Connection {
    */
   async run(text, open, send) {
     const all = [...statements(text)].map(({ tokens, start, end }) => ({ tokens, sql: text.slice(start, end) }));
-    return this.#failedCopies.guard(all.map(({ tokens }) => tokens), async () => {
+    return failedCopies.guard(all.map(({ tokens }) => tokens), async () => {
       const { script, numbers, off } = this.#plan(all, open);
       try {
         const result = await send(script.join('\n;')); // A statement may end with a comment.

@@ -291,6 +291,19 @@ func TestTableRebuildsInConsole(t *testing.T) {
 		}
 		p.WaitForText(".result", "statement 2, DELETE")
 	})
+	t.Run("another view before the drop", func(t *testing.T) {
+		p := browser.Open(rebuildNode(t, "") + "/#/sql")
+		p.WaitForText(".sql .facts", "None yet")
+		for _, text := range []string{"CREATE TABLE original (a)", "INSERT INTO missing SELECT * FROM original"} {
+			p.Eval(fmt.Sprintf("(%s)(%q)", runInEditor, text))
+		}
+		p.Eval("location.hash = '#/'")
+		p.WaitForText("body", "Time to answer")
+		p.Eval("location.hash = '#/sql'")
+		p.WaitForText(".sql summary", "original")
+		p.Eval(fmt.Sprintf("(%s)(%q)", runInEditor, "DROP TABLE original"))
+		p.WaitForText(".result", "Copying the rows has failed")
+	})
 	lacksBegin := func(script string) bool { return !strings.Contains(script, "BEGIN") }
 	t.Run("statements", func(t *testing.T) { checkScripts(t, send, lacksBegin) })
 	t.Run("script", func(t *testing.T) {
