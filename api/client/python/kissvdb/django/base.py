@@ -12,7 +12,7 @@ from django.utils.asyncio import async_unsafe
 from .. import dbapi
 from ..dbapi.parse import Statement
 from ..sqlalchemy_pages import page_size
-from .creation import DatabaseCreation
+from .creation import CONFIGURED, DatabaseCreation
 from .expand import MENTION, expand, outline
 from .settings import DRIVER_OPTIONS, Settings, cluster_of, test_cluster
 
@@ -114,8 +114,8 @@ class Connection(dbapi.Connection):
     def _prepare(self, statement: Statement) -> Statement:
         """In a test run, refuse to write to the configured cluster."""
         state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-        is_test_run = hasattr(state, "saved_data") or sys.argv[1:2] == ["testserver"]
-        is_test_run = is_test_run or any(map(test_cluster, [*settings.DATABASES.values()]))
+        swaps = [s for s in settings.DATABASES.values() if test_cluster(s) and CONFIGURED in s]
+        is_test_run = swaps or hasattr(state, "saved_data") or sys.argv[1:2] == ["testserver"]
         if is_test_run and self.is_guarded and statement.verb != "SELECT":
             remedy = "derive it from django.test.TestCase, and list the alias in its databases"
             raise dbapi.ProgrammingError(f"a test must not change the cluster in NAME: {remedy}")

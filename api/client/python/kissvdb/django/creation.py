@@ -18,7 +18,7 @@ from ..errors import Error, NotFound
 from .settings import TEST_RUN, Cluster, Settings, cluster_of
 
 MARK = "django:test"  # This key lets later runs erase a cluster. It has its id and the alias.
-_CONFIGURED = "CONFIGURED_NAME"  # This setting keeps the NAME that a test run replaces.
+CONFIGURED = "CONFIGURED_NAME"  # This setting keeps the NAME that a test run replaces.
 
 _TABLES = """SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view')
     AND name NOT GLOB 'sqlite_*' ORDER BY sql NOT LIKE 'CREATE VIRTUAL %'"""
@@ -35,7 +35,7 @@ class DatabaseCreation(BaseDatabaseCreation):
     def _get_test_db_name(self) -> str:
         """Claim the cluster of the test settings, or start a node if they name none."""
         own = self.connection.settings_dict
-        own.setdefault(_CONFIGURED, own["NAME"])
+        own.setdefault(CONFIGURED, own["NAME"])
         if TEST_RUN not in own:
             own[TEST_RUN] = {"": tuple(self._claim() if own["TEST"]["NAME"] else _start_node())}
         return self._cluster().name
@@ -49,7 +49,7 @@ class DatabaseCreation(BaseDatabaseCreation):
         ids = _identify(cluster, label, every=True)
         for other in connections.all():
             given, where = other.settings_dict, f"NAME of {other.alias!r}"
-            name = given.get(_CONFIGURED, given["NAME"])
+            name = given.get(CONFIGURED, given["NAME"])
             if isinstance(other.creation, DatabaseCreation) and name:
                 if ids & _identify(cluster_of({**given, "NAME": name}), where, every=False):
                     raise ImproperlyConfigured(f"{label} is the same cluster as {where}")
