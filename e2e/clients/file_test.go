@@ -263,14 +263,22 @@ func TestUploadsSurviveKills(t *testing.T) {
 				results = append(results, object{"result": f.upload().Want})
 			}
 			arrived, killed, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+			var heldID atomic.Value
 			s.nodes.interceptFiles(passOn, func(_ http.ResponseWriter, r *http.Request, gateway http.Handler) {
+				heldID.Store(r.URL.Query().Get("id"))
 				if takesEffect {
 					gateway.ServeHTTP(httptest.NewRecorder(), r)
 				}
 				close(arrived)
 				<-killed
 				panic(http.ErrAbortHandler)
-			}, passOn)
+			}, func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+				// A client may leave a slow node and repeat the held upload, which must not succeed before the kill either.
+				if heldID.Load() == r.URL.Query().Get("id") {
+					<-killed
+				}
+				gateway.ServeHTTP(w, r)
+			})
 			go func() { done <- s.call(&step{Call: "together", Args: object{"calls": calls}, Want: results}) }()
 			select {
 			case <-arrived:
