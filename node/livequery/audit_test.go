@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -165,7 +166,12 @@ func TestChangeEndsTheWaitOfAnAudit(t *testing.T) {
 		r := a.follow(Statement{SQLStatement: statementOf(firstRow)})
 		a.write("UPDATE t SET x = x + 1 WHERE id = 2")
 		a.isDueWithin(r, DefaultAuditInterval)
-		defer time.AfterFunc(time.Hour, func() { a.write("UPDATE t SET x = 11 WHERE id = 1") }).Stop()
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		writer.Go(func() {
+			time.Sleep(time.Hour)
+			a.write("UPDATE t SET x = 11 WHERE id = 1")
+		})
 		if _, err := r.query.Audit(a.t.Context(), starvedRunner{r}); err != nil {
 			a.t.Fatal(err)
 		}
