@@ -164,8 +164,7 @@ func (b *Builder) Add(block []byte, items []*Item) error {
 	case blockTombstones:
 		return b.addTombstones(r)
 	case blockLimit:
-		b.store.tombstones.limit = int(min(r.Uint("limit of tombstones"), MaxTombstoneBytes))
-		return r.Done("state limit")
+		return b.setLimit(r)
 	case blockEnd:
 		return b.end(r)
 	}
@@ -255,6 +254,15 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 		s.tombstones.add(key, revision)
 	}
 	return r.Done("state tombstones")
+}
+
+func (b *Builder) setLimit(r *record.Reader) error {
+	limit := r.Uint("limit of tombstones")
+	if limit >= MaxTombstoneBytes {
+		return corrupt("the limit of tombstones is not lower than its default")
+	}
+	b.store.tombstones.limit = int(limit)
+	return r.Done("state limit")
 }
 
 func (b *Builder) end(r *record.Reader) error {

@@ -293,6 +293,9 @@ func FuzzBuilder(f *testing.F) {
 		f.Add(block, []byte{3, 0, 0, 0})
 	}
 	f.Add([]byte{1, 1, 'a', 1, '1', 1, 0}, []byte{3, 1, 0, 0})
+	for _, limit := range []uint64{state.MaxTombstoneBytes - 1, state.MaxTombstoneBytes, state.MaxTombstoneBytes + 1} {
+		f.Add(record.AppendUint([]byte{4}, limit), []byte{3, 0, 0, 0})
+	}
 	f.Fuzz(func(t *testing.T, block, end []byte) {
 		b := state.NewBuilder()
 		if add(b, block) != nil || add(b, end) != nil {
