@@ -14,10 +14,14 @@ export class FailedCopies {
    */
   async guard(statements, send) {
     const changes = statements.map(tableChange);
-    const afterSuccess = this.#foresee(changes);
+    const [dropped] = this.#simulate(changes).dropped;
+    if (dropped) {
+      this.#holds.delete(dropped);
+      throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
+    }
     try {
       const result = await send();
-      this.#holds = afterSuccess;
+      this.#holds = this.#simulate(changes).holds; // Another request may have changed the holds meanwhile.
       return result;
     } catch (error) {
       for (const { name, sources } of changes) this.#hold(sources, name);
@@ -25,17 +29,18 @@ export class FailedCopies {
     }
   }
 
-  /** Returns the holds that remain if the changes succeed. If they drop a table that is held, it ends that hold and throws.
+  /** Returns the holds that remain if the changes succeed, and the current names of the held tables that they drop.
    *  @param {import('./script.js').TableChange[]} changes */
-  #foresee(changes) {
+  #simulate(changes) {
     // Holds share the object for their target, so that a change takes the same time however many there are.
     const targets = new Map([...this.#holds.values()].map(name => [name, { name }]));
     const holds = new Map([...this.#holds].map(([source, name]) => [source, { source, target: targets.get(name) }]));
+    const dropped = [];
     for (const { verb, name, newName, sources } of changes) {
       const hold = holds.get(name), target = targets.get(name);
       if (verb === 'drop' && hold) {
-        this.#holds.delete(hold.source);
-        throw new Error(t('Copying the rows has failed. Copy them first, or run DROP again to discard them.'));
+        dropped.push(hold.source);
+        holds.delete(name);
       }
       for (const source of sources) {
         const awaited = holds.get(source)?.target?.name;
@@ -51,7 +56,7 @@ export class FailedCopies {
         targets.set(newName, target);
       }
     }
-    return new Map([...holds].map(([source, { target }]) => [source, target?.name ?? '']));
+    return { holds: new Map([...holds].map(([source, { target }]) => [source, target?.name ?? ''])), dropped };
   }
 
   /** Records a failed copy. A table that is held already keeps its target, for as long as that target exists.

@@ -95,6 +95,14 @@ for (const [failed, later, isHeld, dropped = 'k'] of [
   await succeed(copies, `DROP TABLE ${dropped}`);
 }
 
+for (const [slow, isHeld] of [['UPDATE other SET n = 1', true], ['DROP TABLE k', false]]) {
+  // A write that began before the failed copy succeeds after it.
+  const copies = new FailedCopies();
+  await copies.guard(tokensOf(slow), () => fail(copies, COPY));
+  if (isHeld) await rejects(succeed(copies, 'DROP TABLE k'), /Copying the rows/, slow);
+  await succeed(copies, 'DROP TABLE k');
+}
+
 { // Each value after a FROM counts as a source. With quadratic work, this dump of 3 MB takes minutes.
   const row = (_, i) => `INSERT INTO t VALUES ((SELECT id FROM p), ${i}, 'a${i}');`;
   const dump = Array.from({ length: 50_000 }, row).join('');
