@@ -145,8 +145,8 @@ func TestRefusedTransfers(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(c.request, " ")
 		a := f.do(method, "/v1/file/"+path, map[string]string{"POST": "bytes"}[method], c.as)
-		isMissing := a.header.Get("Kiss-File") == "missing"
-		if a.status != c.status || !strings.Contains(a.body, c.text) || isMissing != (c.status == 404) ||
+		mark := map[int]string{401: "refused", 404: "missing"}[c.status]
+		if a.status != c.status || !strings.Contains(a.body, c.text) || a.header.Get("Kiss-File") != mark ||
 			a.header.Get("Cache-Control") != "no-store" {
 			t.Errorf("%s: got %d %s with %v, want %d with %q", c.request, a.status, a.body, a.header, c.status, c.text)
 		}

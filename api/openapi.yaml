@@ -2797,7 +2797,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/SQLDone'}
         '400': {$ref: '#/components/responses/BadSQL'}
-        '401': {$ref: '#/components/responses/Unauthorized'}
+        '401': {$ref: '#/components/responses/FileUnauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotEnabled'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
@@ -2843,7 +2843,7 @@ paths:
         '304':
           description: The file matches `If-None-Match`.
         '400': {$ref: '#/components/responses/BadSQL'}
-        '401': {$ref: '#/components/responses/Unauthorized'}
+        '401': {$ref: '#/components/responses/FileUnauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404':
           description: '`not_found`: the query has found no file. `not_enabled`: SQL is off.'
@@ -3986,6 +3986,22 @@ components:
         WWW-Authenticate:
           required: true
           schema: {type: string, enum: [Bearer]}
+        Kiss-Node: {$ref: '#/components/headers/KissNode'}
+        X-Request-Id: {$ref: '#/components/headers/RequestId'}
+        Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+      content:
+        application/json:
+          schema: {$ref: '#/components/schemas/Error'}
+    FileUnauthorized:
+      description: '`unauthorized`: the API key or token is missing, wrong or expired.'
+      headers:
+        WWW-Authenticate:
+          required: true
+          schema: {type: string, enum: [Bearer]}
+        Kiss-File:
+          required: true
+          description: Tells this refusal from the 401 of a node that lacks this route.
+          schema: {type: string, enum: [refused]}
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
         X-Request-Id: {$ref: '#/components/headers/RequestId'}
         Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}

@@ -30,6 +30,8 @@ type request struct {
 	leave func()
 	// readsGated is true if a visitor was admitted because the route declares orGate.
 	readsGated bool
+	// hasFileRoute is true if the request matches a route for files, whether or not it is admitted.
+	hasFileRoute bool
 	// untrustedProxy is true if a visitor is charged to an address that claims to forward the request.
 	untrustedProxy bool
 

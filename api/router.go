@@ -111,6 +111,7 @@ func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.Hand
 		w.join(rr.budget, kind, req)
 		r.init(req, w, rr.bodies, rr.limits.timeout)
 		r.nodeStaleness, r.gates = rr.staleness, rr.gates
+		r.hasFileRoute = rt != nil && rt.isFile
 		defer rr.finish(x, measured, start)
 
 		if r.Method == http.MethodOptions {
@@ -307,6 +308,9 @@ func (rr *router) fail(w *response, r *request, err error) {
 		}
 	case fault.Unauthorized:
 		w.Header()["Www-Authenticate"] = []string{"Bearer"}
+		if r.hasFileRoute {
+			w.Header()["Kiss-File"] = []string{"refused"} // A node without this route responds to a visitor with 401 too.
+		}
 	}
 	if w.status != 0 {
 		panic(http.ErrAbortHandler)

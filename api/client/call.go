@@ -176,7 +176,7 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 			k.avoidStale(ctx, e)
 			continue
 		}
-		if k.mayLackFileRoute(err) && k.seekFileRoute(ctx, e) {
+		if k.lacksFileRoute(err) && k.seekFileRoute(ctx, e) {
 			continue
 		}
 		if k.request.sql.wasRunning(k.attempts, sent, err) {
@@ -263,7 +263,7 @@ func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 		k.session.observe(res.header.Get("Kiss-Cluster"), res.offset)
 	}
 	if res.status != http.StatusOK || res.node == "" {
-		err = k.request.errorOf(res)
+		err = k.errorOf(res)
 	}
 	if err := k.rejectStale(res.header, err); err != nil {
 		return nil, err

@@ -24,25 +24,24 @@ func (s *routeSearch) next() *endpoint {
 	return e
 }
 
-// errorOf converts an unsuccessful response to r to an error. A node that lacks the routes for files answers
-// not_found, which callers would take for a missing file.
-func (r *request) errorOf(res *response) *Error {
+// errorOf converts an unsuccessful response to an error. A node that lacks the routes for files answers not_found,
+// or asks a visitor for a credential. Callers would take these answers for a missing file and for a private file.
+func (k *call) errorOf(res *response) *Error {
 	refused := responseError(res)
-	if r.transfer != nil && refused.Code == ErrNotFound && res.header.Get("Kiss-File") != "missing" {
+	if k.request.transfer == nil || res.header.Get("Kiss-File") != "" {
+		return refused
+	}
+	refusesVisitor := refused.Code == ErrUnauthorized && k.credential == "" && !refused.fromProxy()
+	if refused.Code == ErrNotFound || refusesVisitor {
 		refused.Code = ErrMethodNotAllowed
 		refused.Message = "no reachable node can transfer files: upgrade the nodes to version 0.10 or later"
 	}
 	return refused
 }
 
-// mayLackFileRoute reports whether err may come from a node without the routes for files. Such a node asks a visitor
-// for a credential.
-func (k *call) mayLackFileRoute(err error) bool {
-	if k.request.transfer == nil {
-		return false
-	}
-	isVisitor := k.request.kind == read && k.credential == ""
-	return errors.Is(err, ErrMethodNotAllowed) || isVisitor && errors.Is(err, ErrUnauthorized)
+// lacksFileRoute reports whether err comes from a node without the routes for files.
+func (k *call) lacksFileRoute(err error) bool {
+	return k.request.transfer != nil && errors.Is(err, ErrMethodNotAllowed)
 }
 
 // seekFileRoute prepares the next attempt after e has lacked the route. It returns false once all ready nodes have.

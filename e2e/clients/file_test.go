@@ -203,17 +203,29 @@ func TestFilesDuringUpgrade(t *testing.T) {
 		}
 
 		// The upgraded node is down during the first searches.
-		var requests atomic.Int64
-		must(t, s.call(&step{Call: "open", Args: object{"token": annsToken()}}))
-		s.nodes.upgradeOnly(s.nodes.all[0], func() bool { return requests.Add(1) > 6 })
+		restart := func() {
+			var requests atomic.Int64
+			s.nodes.upgradeOnly(s.nodes.all[0], func() bool { return requests.Add(1) > 6 })
+		}
+		user, visitor := &step{Call: "open", Args: object{"token": annsToken()}}, &step{Call: "open", Args: object{"key": ""}}
 		note := newSample("late", 1000)
+		must(t, s.call(user))
+		restart()
 		must(t, s.call(note.upload()))
 		must(t, s.call(note.download()))
+		must(t, s.call(visitor))
+		restart()
+		must(t, s.call(note.download()))
+
+		// The refusal of an upgraded node is final, although that node is the only one to give it.
+		s.nodes.upgradeOnly(s.nodes.all[0], func() bool { return true })
+		must(t, s.call(&step{Call: "download", Args: object{"name": "private"}, Error: "unauthorized", Message: "no public query"}))
 
 		s.nodes.interceptFiles(lackRoute)
-		must(t, s.call(&step{Call: "download", Args: missing.Args, Error: "method_not_allowed", Message: "upgrade the nodes"}))
-		must(t, s.call(&step{Call: "open", Args: object{"key": ""}}))
-		must(t, s.call(&step{Call: "download", Args: missing.Args, Error: "unauthorized"}))
+		for _, open := range []*step{user, visitor} {
+			must(t, s.call(open))
+			must(t, s.call(&step{Call: "download", Args: missing.Args, Error: "method_not_allowed", Message: "upgrade the nodes"}))
+		}
 	})
 }
 

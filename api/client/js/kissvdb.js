@@ -205,11 +205,12 @@ function explainMissingRoute(result, action) {
   });
 }
 
-/** Changes the `not_found` of an older node that lacks the routes for files, because callers would mistake it for a
- *  missing file.
- *  @type {(error: KissVDBError, headers: Pick<Headers, 'get'>) => void} */
-function explainMissingFileRoute(error, headers) {
-  if (error.code !== 'not_found' || headers.get('Kiss-File') === 'missing') return;
+/** Changes the error of an older node that lacks the routes for files. That node answers `not_found`, or asks a visitor
+ *  for a credential. Callers would mistake these answers for a missing file and for a private file.
+ *  @type {(error: KissVDBError, headers: Pick<Headers, 'get'>, isVisitor: boolean) => void} */
+function explainMissingFileRoute(error, headers, isVisitor) {
+  const isAmbiguous = error.code === 'not_found' || (isVisitor && error.code === 'unauthorized');
+  if (!isAmbiguous || headers.get('Kiss-File') !== null) return;
   error.code = 'method_not_allowed';
   error.message = 'no reachable node can transfer files: upgrade the nodes to version 0.10 or later';
 }
@@ -2027,7 +2028,7 @@ class Caller {
         // The calls of a group replace their tokens separately, unless the shared request may have taken effect.
         if ((unknown || !call.group) && await credential.replace(error, { request, writes: !reads, unknown })) {
           repetitions++;
-        } else if (call.transfer && mayLackFileRoute(code, request.init) && await route.seekFileRoute(connection.node)) {
+        } else if (call.transfer && code === 'method_not_allowed' && await route.seekFileRoute(connection.node)) {
           repetitions++;
         } else if (error === STALE) {
           await route.detour(connection.node);
@@ -2104,7 +2105,7 @@ class Caller {
       throw STALE;
     }
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
-    if (transfer) explainMissingFileRoute(error, headers);
+    if (transfer) explainMissingFileRoute(error, headers, !init.headers.has('Authorization'));
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
@@ -2200,13 +2201,6 @@ function withMinOffset(url, headers, offset) {
   if (!needsPreflight(headers)) return `${url}&min_offset=${offset}`;
   headers.set('Kiss-Min-Offset', `${offset}`);
   return url;
-}
-
-/** Returns whether the error of a transfer may come from a node without the routes for files. Such a node asks a visitor
- *  for a credential.
- *  @type {(code: string | undefined, init: Omit<Init, 'signal'>) => boolean} */
-function mayLackFileRoute(code, { method, headers }) {
-  return code === 'method_not_allowed' || (code === 'unauthorized' && method === 'GET' && !headers.has('Authorization'));
 }
 
 /** Returns the error of a call that ends with `error`, given whether an attempt may have taken effect.

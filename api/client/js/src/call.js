@@ -234,7 +234,7 @@ export class Caller {
         // The calls of a group replace their tokens separately, unless the shared request may have taken effect.
         if ((unknown || !call.group) && await credential.replace(error, { request, writes: !reads, unknown })) {
           repetitions++;
-        } else if (call.transfer && mayLackFileRoute(code, request.init) && await route.seekFileRoute(connection.node)) {
+        } else if (call.transfer && code === 'method_not_allowed' && await route.seekFileRoute(connection.node)) {
           repetitions++;
         } else if (error === STALE) {
           await route.detour(connection.node);
@@ -311,7 +311,7 @@ export class Caller {
       throw STALE;
     }
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
-    if (transfer) explainMissingFileRoute(error, headers);
+    if (transfer) explainMissingFileRoute(error, headers, !init.headers.has('Authorization'));
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));
@@ -407,13 +407,6 @@ function withMinOffset(url, headers, offset) {
   if (!needsPreflight(headers)) return `${url}&min_offset=${offset}`;
   headers.set('Kiss-Min-Offset', `${offset}`);
   return url;
-}
-
-/** Returns whether the error of a transfer may come from a node without the routes for files. Such a node asks a visitor
- *  for a credential.
- *  @type {(code: string | undefined, init: Omit<Init, 'signal'>) => boolean} */
-function mayLackFileRoute(code, { method, headers }) {
-  return code === 'method_not_allowed' || (code === 'unauthorized' && method === 'GET' && !headers.has('Authorization'));
 }
 
 /** Returns the error of a call that ends with `error`, given whether an attempt may have taken effect.

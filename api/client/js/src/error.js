@@ -101,11 +101,12 @@ export function explainMissingRoute(result, action) {
   });
 }
 
-/** Changes the `not_found` of an older node that lacks the routes for files, because callers would mistake it for a
- *  missing file.
- *  @type {(error: KissVDBError, headers: Pick<Headers, 'get'>) => void} */
-export function explainMissingFileRoute(error, headers) {
-  if (error.code !== 'not_found' || headers.get('Kiss-File') === 'missing') return;
+/** Changes the error of an older node that lacks the routes for files. That node answers `not_found`, or asks a visitor
+ *  for a credential. Callers would mistake these answers for a missing file and for a private file.
+ *  @type {(error: KissVDBError, headers: Pick<Headers, 'get'>, isVisitor: boolean) => void} */
+export function explainMissingFileRoute(error, headers, isVisitor) {
+  const isAmbiguous = error.code === 'not_found' || (isVisitor && error.code === 'unauthorized');
+  if (!isAmbiguous || headers.get('Kiss-File') !== null) return;
   error.code = 'method_not_allowed';
   error.message = 'no reachable node can transfer files: upgrade the nodes to version 0.10 or later';
 }

@@ -228,14 +228,10 @@ class Call:
                 await self._await_retry(e, healthy, failure)
 
     async def _seek_file_route(self, e: Endpoint, error: Union[Error, OSError]) -> bool:
-        """Report whether to try another node because `e` may lack the routes for files.
-
-        Such a node asks a visitor for a credential.
-        """
+        """Report whether to try another node because `e` lacks the routes for files."""
         if self.options.only or not self.request.transfers_file() or not isinstance(error, Error):
             return False
-        is_visitor = self.request.kind is Kind.READ and not self._credential
-        if error.code == "method_not_allowed" or is_visitor and error.code == "unauthorized":
+        if error.code == "method_not_allowed":
             return await self._search.go_on(e, self.options.api_key, self.insistence.attempts_at(e))
         return False
 
@@ -359,7 +355,7 @@ class Call:
             self.core.skew = clock_skew(response.headers) or self.core.skew
             error = response_error(response.status, response.headers, await response.read())
             if self.request.transfers_file():
-                error = explain_missing_file_route(error, response.headers)
+                error = explain_missing_file_route(error, response.headers, not self._credential)
         refused = error is not None and error.code == "stale_read"
         if self.insistence.active and is_stale(response.headers) and (refused or self.local):
             self._headers = {}  # Its Retry-After does not apply to other nodes.

@@ -10,9 +10,14 @@ from .errors import Error, NotFound
 from .nodes import Endpoint
 
 
-def explain_missing_file_route(error: Error, headers: Mapping[str, str]) -> Error:
-    """Replace the NotFound of a node that lacks the route, which would pass for a missing file."""
-    if not isinstance(error, NotFound) or headers.get("kiss-file") == "missing":
+def explain_missing_file_route(error: Error, headers: Mapping[str, str], is_visitor: bool) -> Error:
+    """Replace the error of a node that lacks the route.
+
+    Such a node answers not_found, or asks a visitor for a credential. These answers would pass for
+    a missing file and for a private file.
+    """
+    refuses_visitor = is_visitor and error.code == "unauthorized" and bool(error.node)
+    if "kiss-file" in headers or not (isinstance(error, NotFound) or refuses_visitor):
         return error
     message = "no reachable node can transfer files: upgrade the nodes to version 0.10 or later"
     explained = Error("method_not_allowed", message)
