@@ -170,15 +170,17 @@ func TestFilesAfterFaults(t *testing.T) {
 	})
 }
 
-// upgradeOnly makes all nodes lack the routes for files, except for the given one while isUp reports true. That node is
-// otherwise unreachable.
-func (f *gateways) upgradeOnly(upgraded *gateway, isUp func() bool) {
+// upgradeOnly makes all nodes lack the routes for files, except for the given one. That node is unreachable until the
+// others have received the given number of requests for files.
+func (f *gateways) upgradeOnly(upgraded *gateway, downFor int64) {
+	var lacked atomic.Int64
 	f.locked(func() {
 		f.intercept = func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
 			switch {
-			case r.Host == upgraded.address && !isUp():
+			case r.Host == upgraded.address && lacked.Load() < downFor:
 				panic(http.ErrAbortHandler)
 			case r.Host != upgraded.address && strings.HasPrefix(r.URL.Path, "/v1/file/"):
+				lacked.Add(1)
 				lackRoute(w, r, gateway)
 			default:
 				gateway.ServeHTTP(w, r)
@@ -192,7 +194,7 @@ func TestFilesDuringUpgrade(t *testing.T) {
 	withFiles(t, 3, func(t *testing.T, s *suite) {
 		missing := &step{Call: "download", Args: object{"name": "get", "params": object{"id": "none"}}, Error: "not_found"}
 		for _, upgraded := range s.nodes.all {
-			s.nodes.upgradeOnly(upgraded, func() bool { return true })
+			s.nodes.upgradeOnly(upgraded, 0)
 			note := newSample(upgraded.address, 1000)
 			for _, call := range []*step{
 				{Call: "open", Args: object{"token": annsToken()}}, note.upload(), note.download(), missing,
@@ -202,11 +204,8 @@ func TestFilesDuringUpgrade(t *testing.T) {
 			}
 		}
 
-		// The upgraded node is down during the first searches.
-		restart := func() {
-			var requests atomic.Int64
-			s.nodes.upgradeOnly(s.nodes.all[0], func() bool { return requests.Add(1) > 6 })
-		}
+		// The upgraded node is down during the first search, which probes the nodes before its second request.
+		restart := func() { s.nodes.upgradeOnly(s.nodes.all[0], 3) }
 		user, visitor := &step{Call: "open", Args: object{"token": annsToken()}}, &step{Call: "open", Args: object{"key": ""}}
 		note := newSample("late", 1000)
 		must(t, s.call(user))
@@ -218,7 +217,7 @@ func TestFilesDuringUpgrade(t *testing.T) {
 		must(t, s.call(note.download()))
 
 		// The refusal of an upgraded node is final, although that node is the only one to give it.
-		s.nodes.upgradeOnly(s.nodes.all[0], func() bool { return true })
+		s.nodes.upgradeOnly(s.nodes.all[0], 0)
 		must(t, s.call(&step{Call: "download", Args: object{"name": "private"}, Error: "unauthorized", Message: "no public query"}))
 
 		s.nodes.interceptFiles(lackRoute)
