@@ -1584,8 +1584,10 @@ class Route {
   async seekFileRoute(node) {
     this.#lacking.add(node);
     this.#pending ??= await abortable(this.alternativesTo(node), this.#caller.options.signal);
-    if (!this.#pending.length) this.#pending = undefined;
-    return this.#pending !== undefined;
+    if (this.#pending.length) return true;
+    this.#pending = undefined;
+    this.#caller.nodes.probeOtherThan(this.#lacking); // The next search passes over a node that has been silent.
+    return false;
   }
 
   /** Whether the search for the routes for files has missed a node. That node may be restarting with these routes. */
@@ -5007,6 +5009,10 @@ class Nodes {
   /** Returns whether a node apart from the given ones is configured or has ever responded.
    *  @param {Set<Node>} nodes */
   hasOtherThan(nodes) { return this.#all.some(node => !nodes.has(node) && (node.member || this.#configured.includes(node))); }
+
+  /** Probes the nodes apart from the given ones in the background, so that a silent node is noticed when it returns.
+   *  @param {Set<Node>} nodes */
+  probeOtherThan(nodes) { for (const node of this.#all) if (!nodes.has(node)) this.ready(node); }
 
   /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {

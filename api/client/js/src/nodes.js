@@ -134,6 +134,10 @@ export class Nodes {
    *  @param {Set<Node>} nodes */
   hasOtherThan(nodes) { return this.#all.some(node => !nodes.has(node) && (node.member || this.#configured.includes(node))); }
 
+  /** Probes the nodes apart from the given ones in the background, so that a silent node is noticed when it returns.
+   *  @param {Set<Node>} nodes */
+  probeOtherThan(nodes) { for (const node of this.#all) if (!nodes.has(node)) this.ready(node); }
+
   /** Determines the near nodes, with one URL for each member, and replaces the current node if it is not near. */
   #rank() {
     const near = nearest(this.#all.filter(isUsable)), { current } = this;

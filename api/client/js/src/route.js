@@ -113,8 +113,10 @@ export class Route {
   async seekFileRoute(node) {
     this.#lacking.add(node);
     this.#pending ??= await abortable(this.alternativesTo(node), this.#caller.options.signal);
-    if (!this.#pending.length) this.#pending = undefined;
-    return this.#pending !== undefined;
+    if (this.#pending.length) return true;
+    this.#pending = undefined;
+    this.#caller.nodes.probeOtherThan(this.#lacking); // The next search passes over a node that has been silent.
+    return false;
   }
 
   /** Whether the search for the routes for files has missed a node. That node may be restarting with these routes. */
