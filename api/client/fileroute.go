@@ -31,7 +31,8 @@ func (k *call) errorOf(res *response) *Error {
 	if k.request.transfer == nil || res.header.Get("Kiss-File") != "" {
 		return refused
 	}
-	refusesVisitor := refused.Code == ErrUnauthorized && k.credential == "" && !refused.fromProxy()
+	isVisitor := k.request.kind == read && k.credential == "" // No node accepts an upload without a credential.
+	refusesVisitor := isVisitor && refused.Code == ErrUnauthorized && !refused.fromProxy()
 	if refused.Code == ErrNotFound || refusesVisitor {
 		refused.Code = ErrMethodNotAllowed
 		refused.Message = "no reachable node can transfer files: upgrade the nodes to version 0.10 or later"

@@ -159,6 +159,7 @@ func TestFilesAfterFaults(t *testing.T) {
 			{"an upload meets an old node", object{"token": annsToken()}, note.upload(), []interceptor{lackRoute}, "method_not_allowed"},
 			{"a retry meets an old node", object{"token": listed}, note.upload(), []interceptor{loseResponse, lackRoute}, "unknown_outcome"},
 			{"a retry meets another text", object{"token": annsToken()}, note.upload(), []interceptor{loseResponse, renamed}, "unknown_outcome"},
+			{"a visitor uploads to an old node", object{"key": ""}, note.upload(), []interceptor{lackRoute}, "unauthorized"},
 			{"a visitor uploads", object{"key": ""}, newSample("", 7_000_000).upload(), []interceptor{ignoreBody}, "unauthorized"},
 		} {
 			must(t, s.call(&step{Call: "open", Args: tt.open}))

@@ -288,6 +288,19 @@ const exclusiveTests = {
     }
   },
 
+  async 'a download notices the return of the only node that has the routes for files'() {
+    const [n1, n2] = await startNodes(2), db = new KissVDB([n1.url, n2.url], { key: 'key' });
+    n2.down = true;
+    await discover(db, n2);
+    n1.reply = () => {
+      n2.down = n1.requests('/v1/file').length < 10;
+      return [404, { error: 'not_found' }];
+    };
+    n2.reply = () => [200, 'the file'];
+    equal(await (await db.download('get')).text(), '"the file"');
+    ok(n1.requests('/v1/file').length < 25, 'the client has passed over the node in many searches');
+  },
+
   async 'a web page sends no header that would add a preflight'() {
     const [n1, n2] = await startNodes(2);
     n1.stale = true;

@@ -311,7 +311,7 @@ export class Caller {
       throw STALE;
     }
     const error = new KissVDBError(JSON.parse(await response.text()), { status, date });
-    if (transfer) explainMissingFileRoute(error, headers, !init.headers.has('Authorization'));
+    if (transfer) explainMissingFileRoute(error, headers, init.method === 'GET' && !init.headers.has('Authorization'));
     if (headers.get('Idempotency-Replayed')) REPLAYED.add(error);
     const delayed = status === 429 || (status === 503 && isOverload(error));
     if (delayed) error.retry_after_ms = 1_000 * Number(headers.get('Retry-After'));

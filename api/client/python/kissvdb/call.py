@@ -355,7 +355,8 @@ class Call:
             self.core.skew = clock_skew(response.headers) or self.core.skew
             error = response_error(response.status, response.headers, await response.read())
             if self.request.transfers_file():
-                error = explain_missing_file_route(error, response.headers, not self._credential)
+                is_visitor = self.request.kind is Kind.READ and not self._credential
+                error = explain_missing_file_route(error, response.headers, is_visitor)
         refused = error is not None and error.code == "stale_read"
         if self.insistence.active and is_stale(response.headers) and (refused or self.local):
             self._headers = {}  # Its Retry-After does not apply to other nodes.
