@@ -1851,6 +1851,9 @@ declare class Nodes {
     /** Returns whether a node apart from the given ones is configured or has ever responded.
      *  @param {Set<Node>} nodes */
     hasOtherThan(nodes: Set<Node>): boolean;
+    /** Probes the nodes apart from the given ones in the background, so that a silent node is noticed when it returns.
+     *  @param {Set<Node>} nodes */
+    probeOtherThan(nodes: Set<Node>): void;
     /** Records that a node has responded to any request.
      *  @type {(node: Node, headers: Pick<Headers, 'get'>) => void} */
     noteResponse({ standing }: Node, headers: Pick<Headers, "get">): void;
