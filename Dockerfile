@@ -1,6 +1,6 @@
 # A static program, and an image that holds it, root certificates and a temporary folder.
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 # Where go gets modules from, if not from its default:
 # docker build --build-arg GOPROXY=...

@@ -2,11 +2,10 @@ package api
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"net/http"
 	"regexp"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"

@@ -2,9 +2,8 @@ package api
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"mime"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"

@@ -2,13 +2,12 @@ package api
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"iter"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/coding"

@@ -2,14 +2,13 @@ package api
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"errors"
 	"log/slog"
 	"net/http"
 	"reflect"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/kissvdb/kissvdb/api/budget"
 	"github.com/kissvdb/kissvdb/api/coding"

@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"mime"
 	"net/http"
 	"sync"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"

@@ -2,11 +2,10 @@ package api
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"iter"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"

@@ -2,10 +2,9 @@ package api
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 	"reflect"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/metrics"
 	"github.com/kissvdb/kissvdb/api/wire"

@@ -2,13 +2,12 @@ package api
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"

@@ -1,11 +1,11 @@
 package api
 
 import (
+	"encoding/json/jsontext"
 	"math"
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/wire"

@@ -2,10 +2,10 @@ package access
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kissvdb/kissvdb/internal/fault"

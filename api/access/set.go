@@ -1,12 +1,11 @@
 package access
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"iter"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"

@@ -2,13 +2,12 @@ package access
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"

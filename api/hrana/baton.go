@@ -3,9 +3,8 @@ package hrana
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json/v2"
 	"errors"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"

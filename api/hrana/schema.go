@@ -2,11 +2,10 @@ package hrana
 
 import (
 	"context"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"hash/crc32"
 	"slices"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"

@@ -8,11 +8,10 @@ import (
 	"crypto/elliptic"
 	"crypto/rsa"
 	"encoding/base64"
+	"encoding/json/v2"
 	"math/big"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 )
 
 // These are the accepted signature algorithms, named as in a token's header.

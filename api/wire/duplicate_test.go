@@ -1,11 +1,10 @@
 package wire
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // FuzzCheckNames compares CheckNames with the check in package jsontext.

@@ -1,10 +1,9 @@
 package wire
 
 import (
+	"encoding/json/jsontext"
 	"reflect"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Shape lists the known fields of a JSON object in a request body, so that unknown fields can be detected.

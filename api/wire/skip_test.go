@@ -1,10 +1,9 @@
 package wire
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // parsedElements is Elements with a decoder that checks the syntax.

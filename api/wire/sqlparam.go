@@ -3,11 +3,10 @@ package wire
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"hash/maphash"
 	"slices"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"

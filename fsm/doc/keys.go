@@ -3,10 +3,10 @@ package doc
 import (
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/tidwall/btree"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"

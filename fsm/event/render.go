@@ -3,10 +3,9 @@ package event
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"math"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 )

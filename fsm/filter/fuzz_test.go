@@ -2,11 +2,10 @@ package filter
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"io"
 	"maps"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 )

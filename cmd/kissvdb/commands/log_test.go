@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"log"
@@ -8,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/settings"
 )

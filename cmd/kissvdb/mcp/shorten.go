@@ -3,10 +3,9 @@ package mcp
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Strings of up to these numbers of characters are never shortened. The outermost strings include ids and notes.

@@ -1,6 +1,6 @@
 module github.com/kissvdb/kissvdb/e2e/benchmarks/peers
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/golang-jwt/jwt/v5 v5.4.0

@@ -2,13 +2,12 @@ package folder
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"

@@ -1,11 +1,10 @@
 package formats
 
 import (
+	"encoding/json/jsontext"
 	"net/netip"
 	"regexp"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )

@@ -1,13 +1,12 @@
 package formats
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"

@@ -3,13 +3,12 @@ package formats
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )

@@ -1,11 +1,10 @@
 package formats
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
 )

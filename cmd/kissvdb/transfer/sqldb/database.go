@@ -9,11 +9,10 @@ package sqldb
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"iter"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer/row"
