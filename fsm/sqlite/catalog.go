@@ -62,7 +62,7 @@ func (l *listing) register(name string) error {
 	connect := func(db *sqlite3.Conn, _, _, _ string, _ ...string) (*listing, error) {
 		return l, errors.Join(db.DeclareVTab("CREATE TABLE x("+l.columns+")"), db.VTabConfig(sqlite3.VTAB_INNOCUOUS))
 	}
-	return sqlite3.CreateModule(l.c.db, name, nil, connect) //nolint:staticcheck // the method needs Go 1.27
+	return l.c.db.CreateModule(name, nil, connect)
 }
 
 // BestIndex implements sqlite3.VTab. It always chooses a full scan, and passes an equality constraint on
