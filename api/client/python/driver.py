@@ -8,7 +8,7 @@ import time
 from concurrent.futures import CancelledError, ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 from hashlib import sha256
 from pathlib import Path
@@ -31,7 +31,7 @@ NATIVES = {  # what {"$native": name} stands for
     "integer": 2**53 + 1,
     "blob": b"\1\2\3",
     "uuid": UUID(int=1),
-    "time": datetime(2024, 2, 29, 12, 30, tzinfo=timezone.utc),
+    "time": datetime(2024, 2, 29, 12, 30, tzinfo=UTC),
     "decimal": Decimal("0.10"),
     "large": "x" * (16 << 20),
 }

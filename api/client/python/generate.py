@@ -13,7 +13,7 @@ CHANGES = [
     (r"__a(enter|exit)__", r"__\1__"),
     (r"asynccontextmanager", "contextmanager"),
     (r"Async(Iterator|Client|Documents|Vectors|SQLTransaction|Lock|Queue|Job|Caller)", r"\1"),
-    (r"Awaitable\[(\w+|\w+\[\w+\])\]", r"\1"),
+    (r"Awaitable\[([\w |]+|\w+\[\w+\])\]", r"\1"),
     (r" Awaitable,", ""),
     (r"AsyncNet", "BlockingNet"),
 ]

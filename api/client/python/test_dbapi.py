@@ -4,7 +4,6 @@ import os
 import random
 import re
 import sqlite3
-import sys
 import threading
 import unittest
 from datetime import date, datetime
@@ -95,8 +94,6 @@ class DBAPITest(unittest.TestCase):
         return connection
 
     def compare(self, *steps, **options):
-        if sys.version_info < (3, 11):
-            self.skipTest("the driver follows sqlite3 of Python 3.11")
         ours, twin = self.connect(**options), sqlite3.connect(":memory:", **options)
         self.addCleanup(twin.close)
         twin.executescript(SCHEMA)
@@ -299,7 +296,6 @@ class DBAPITest(unittest.TestCase):
         self.db.commit()
         self.assertEqual(self.db.execute(ALL).fetchall(), [(1, 1), (2, 2)])
 
-    @unittest.skipIf(sys.version_info < (3, 11), "sqlite3 has no constants for limits")
     def test_getlimit(self) -> None:
         statements: Dict[str, Callable[[int], Tuple[Any, ...]]] = {
             "LENGTH": lambda n: ("SELECT length(zeroblob(?))", [n]),

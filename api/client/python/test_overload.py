@@ -75,7 +75,7 @@ class OverloadTest(unittest.TestCase):
             await asyncio.sleep(i / CROWD)
             try:
                 await asyncio.wait_for((call or self.query)(), patience)
-            except (Error, asyncio.TimeoutError):
+            except (TimeoutError, Error):
                 return True
             return False
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from itertools import islice
-from typing import Any, Iterable, List, Optional
+from typing import Any
 
 from .call import Call
 from .core import Core
@@ -20,14 +21,14 @@ MAX_BYTES = 16 << 20
 
 async def write_batch(
     core: Core, options: Options, at: str, member: str, items: Iterable[Any]
-) -> List[Optional[Error]]:
+) -> list[Error | None]:
     """Send items in parts, and return the error of each item, or None.
 
     The size of the parts is halved whenever a part is too large.
     """
     options = options.keep_user()
-    results: List[Optional[Error]] = []
-    pending: List[Any] = []
+    results: list[Error | None] = []
+    pending: list[Any] = []
     source, size = iter(items), MAX_ITEMS
     while True:
         pending += islice(source, MAX_ITEMS - len(pending))
@@ -48,8 +49,8 @@ async def write_batch(
 
 
 async def _write_part(
-    core: Core, options: Options, at: str, member: str, items: List[Any]
-) -> List[Optional[Error]]:
+    core: Core, options: Options, at: str, member: str, items: list[Any]
+) -> list[Error | None]:
     body = encode({member: items})
     if len(items) > 1 and len(body) > MAX_BYTES:
         raise InvalidRequest("payload_too_large", "the batch is too large")

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import random
 import time
-from typing import List, Optional
 
 from .errors import Error
 from .nodes import Endpoint
@@ -61,11 +60,11 @@ class Allowance:
     """One call's use of the budget. An `exempt` call is retried regardless of the budget."""
 
     def __init__(self, budget: RetryBudget, exempt: bool) -> None:
-        self.overloaded: List[Endpoint] = []  #: the endpoints that had too much work for the call
+        self.overloaded: list[Endpoint] = []  #: the endpoints that had too much work for the call
         self._budget, self._exempt = budget, exempt
         self._borrowed = False
 
-    def note(self, e: Endpoint, error: Optional[Exception] = None) -> None:
+    def note(self, e: Endpoint, error: Exception | None = None) -> None:
         """Record what the outcome of an attempt at `e` says about the load."""
         if error is None or _was_served(error):
             self._budget.reward(self._borrowed)

@@ -6,23 +6,11 @@ import json
 import logging
 import os
 import random
-import socket
 import ssl
 import time
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from dataclasses import replace
-from typing import (
-    AsyncGenerator,
-    Awaitable,
-    Callable,
-    Dict,
-    List,
-    Mapping,
-    NoReturn,
-    Optional,
-    Tuple,
-    TypeVar,
-    Union,
-)
+from typing import NoReturn, TypeVar
 from uuid import UUID
 
 from .budget import Allowance
@@ -115,7 +103,7 @@ class Call:
     """A request and the state of its retries."""
 
     def __init__(
-        self, core: Core, options: Options, request: Request, user: Optional[User] = None
+        self, core: Core, options: Options, request: Request, user: User | None = None
     ) -> None:
         self.core, self.options, self.request = core, options, request
         self.attempts = 0
@@ -138,12 +126,12 @@ class Call:
         self._replayed = False  # whether the last response was the result of an earlier attempt
         self._unknown = request.in_doubt  # whether an attempt may have taken effect
         # The endpoint of each attempt that failed before the client had reached any node.
-        self._unresponsive: List[Endpoint] = []
-        self._limited: Optional[Endpoint] = None  # the endpoint that rate-limited the last attempt
+        self._unresponsive: list[Endpoint] = []
+        self._limited: Endpoint | None = None  # the endpoint that rate-limited the last attempt
         # The latest error in NOT_SERVING with its endpoint, unless that endpoint has failed since.
-        self._excuse: Optional[Tuple[Endpoint, Error]] = None
+        self._excuse: tuple[Endpoint, Error] | None = None
         self._headers: Mapping[str, str] = {}  # the headers of the last response
-        self._watchdog: Optional[Watchdog] = None  # the watchdog of the last attempt
+        self._watchdog: Watchdog | None = None  # the watchdog of the last attempt
 
     async def read(self) -> bytes:
         """Return the body of the successful response."""
@@ -151,7 +139,7 @@ class Call:
         await self.core.strays.wait(self.request, self.deadline)
         return await self._retry(self._read)
 
-    async def parts(self) -> AsyncGenerator[bytes, None]:
+    async def parts(self) -> AsyncGenerator[bytes]:
         """Yield the body of the successful response as it arrives, without a deadline."""
         await self._begin()
         response = await self._retry(self._open)
@@ -227,7 +215,7 @@ class Call:
             if failure:
                 await self._await_retry(e, healthy, failure)
 
-    async def _seek_file_route(self, e: Endpoint, error: Union[Error, OSError]) -> bool:
+    async def _seek_file_route(self, e: Endpoint, error: Error | OSError) -> bool:
         """Report whether to try another node because `e` lacks the routes for files."""
         if self.options.only or not self.request.transfers_file() or not isinstance(error, Error):
             return False
@@ -235,7 +223,7 @@ class Call:
             return await self._search.go_on(e, self.options.api_key, self.insistence.attempts_at(e))
         return False
 
-    async def _await_retry(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> None:
+    async def _await_retry(self, e: Endpoint, healthy: bool, error: Error | OSError) -> None:
         """Wait for the next attempt, or raise the final error."""
         self._pausing = True
         await self.core.net.sleep(self.retry_delay(e, healthy, error))
@@ -243,7 +231,7 @@ class Call:
             self._give_up(e, error)
         self._pausing = False
 
-    def _renew_deadline(self, sent: float, error: Union[Error, OSError]) -> None:
+    def _renew_deadline(self, sent: float, error: Error | OSError) -> None:
         """Restart the retry period if an attempt may have waited for a long statement.
 
         Attempts that find the cluster unavailable do not count, so an outage ends the call. The
@@ -258,7 +246,7 @@ class Call:
         if self.attempts == 1 or not (unready or isinstance(error, NotConnected)):
             self.deadline = min(now + self.options.timeout, self._last_deadline)
 
-    async def _repair(self, error: Union[Error, OSError]) -> Union[Error, OSError, None]:
+    async def _repair(self, error: Error | OSError) -> Error | OSError | None:
         """Resend SQL statements if `error` says they are missing. Return any remaining error."""
         redo = self.request.sql and self.request.sql.redo
         if not redo or not isinstance(error, Error) or error.code != "drafts_missing":
@@ -303,7 +291,7 @@ class Call:
             watchdog.begin()
         return watchdog
 
-    def _note_refusal(self, error: Union[Error, OSError]) -> bool:
+    def _note_refusal(self, error: Error | OSError) -> bool:
         """Report whether an error refuses the call's credential, and count such errors."""
         if not isinstance(error, Error) or not self._credential:
             return False
@@ -383,7 +371,7 @@ class Call:
                 query["consistency"] = "linearizable"
         return r.for_attempt(query, self._credential)
 
-    def _attempt_headers(self, e: Endpoint) -> Dict[str, str]:
+    def _attempt_headers(self, e: Endpoint) -> dict[str, str]:
         headers = self.request.sql.headers(self.attempts) if self.request.sql else {}
         headers.update(self.insistence.headers(e))
         if self._statement_timeout:
@@ -405,7 +393,7 @@ class Call:
             return Destination.LEADER
         return Destination.NEAR
 
-    def pick(self, to: Destination) -> Tuple[Endpoint, bool]:
+    def pick(self, to: Destination) -> tuple[Endpoint, bool]:
         """Return the endpoint for the next attempt, and whether it is healthy.
 
         If the destination leaves a choice, the endpoints that were overloaded are passed over.
@@ -429,7 +417,7 @@ class Call:
                 e, healthy = self.core.nodes.pick(to, self.attempts - 1)
         return e, healthy
 
-    def retry_delay(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> float:
+    def retry_delay(self, e: Endpoint, healthy: bool, error: Error | OSError) -> float:
         """Return the delay before the next attempt, or raise the final error."""
         if isinstance(error, Error):
             retry = self._retry_response(e, error)
@@ -441,7 +429,7 @@ class Call:
                 return delay
         self._give_up(e, error)
 
-    def _give_up(self, e: Endpoint, error: Union[Error, OSError]) -> NoReturn:
+    def _give_up(self, e: Endpoint, error: Error | OSError) -> NoReturn:
         """Raise the error of a call whose last attempt has failed with `error`.
 
         If that attempt got no response, the answer of a node that still runs says more.
@@ -472,7 +460,7 @@ class Call:
         self._mark_down(e, error)
         if _untrusted(error):
             return self._can_fail_over()
-        timed_out = isinstance(error.__cause__, (TimeoutError, socket.timeout))
+        timed_out = isinstance(error.__cause__, TimeoutError)
         if self._unreachable(e) and (len(self._unresponsive) >= MIN_CONTACT_ATTEMPTS or timed_out):
             return False
         return isinstance(error, NotConnected) or self.request.kind is not Kind.MANAGE
@@ -487,7 +475,7 @@ class Call:
         self._unresponsive.append(e)
         return not self._untried() and not self.core.wait_for_nodes
 
-    def _untried(self) -> List[Endpoint]:
+    def _untried(self) -> list[Endpoint]:
         """Return the endpoints left to try before giving up, if no node was ever reached."""
         if not self._unresponsive or self.options.only or self.core.wait_for_nodes:
             return []
@@ -565,7 +553,7 @@ def doubling(first: float, limit: float, n: int) -> float:
     return min(first * 2.0 ** min(n - 1, 10), limit) * random.uniform(0.5, 1.5)
 
 
-def deadline_after(timeout: Optional[TTL]) -> float:
+def deadline_after(timeout: TTL | None) -> float:
     """Return the monotonic time at which `timeout` ends, or FOREVER if it is None."""
     return FOREVER if timeout is None else time.monotonic() + seconds(timeout)
 

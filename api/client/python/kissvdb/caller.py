@@ -3,19 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from contextlib import suppress
 from copy import copy
-from typing import (
-    Any,
-    AsyncGenerator,
-    AsyncIterator,
-    Awaitable,
-    Callable,
-    Coroutine,
-    Iterator,
-    List,
-    TypeVar,
-)
+from typing import Any, TypeVar
 
 from .call import Call
 from .combine import combine
@@ -72,10 +63,10 @@ class AsyncCaller(BaseCaller):
                 await asyncio.wait_for(finish(), UNDO_TIMEOUT)
             raise
 
-    def _each(self, items: AsyncGenerator[T, None]) -> AsyncIterator[T]:
+    def _each(self, items: AsyncGenerator[T]) -> AsyncIterator[T]:
         return items
 
-    def _lines(self, request: Request) -> AsyncIterator[List[Any]]:
+    def _lines(self, request: Request) -> AsyncIterator[list[Any]]:
         """Send a request and yield the decoded lines of the response, several at a time."""
         return self._each(_lines(Call(self._core, self._options, request)))
 
@@ -97,10 +88,10 @@ class Caller(BaseCaller):
     def _shielded(self, work: Callable[[], T], undo: Callable[[T], object]) -> T:
         return work()  # A thread cannot be canceled, so there is nothing to undo.
 
-    def _each(self, items: AsyncGenerator[T, None]) -> Iterator[T]:
+    def _each(self, items: AsyncGenerator[T]) -> Iterator[T]:
         return iterate(items)
 
-    def _lines(self, request: Request) -> Iterator[List[Any]]:
+    def _lines(self, request: Request) -> Iterator[list[Any]]:
         """Send a request and yield the decoded lines of the response, several at a time."""
         return self._each(_lines(Call(self._core, self._options, request)))
 
@@ -109,7 +100,7 @@ class Caller(BaseCaller):
         return self._each(Call(self._core, self._options, request).parts())
 
 
-async def _lines(call: Call) -> AsyncGenerator[List[Any], None]:
+async def _lines(call: Call) -> AsyncGenerator[list[Any]]:
     parts = call.parts()
     try:
         async for lines in whole_lines(parts):

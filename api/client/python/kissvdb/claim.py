@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, Awaitable, Callable, Dict, Optional, Protocol
+from typing import Any, Protocol
 
 from .call import Call, log
 from .core import Core
@@ -17,7 +18,7 @@ from .options import Options
 from .request import path, write_request
 from .transport import Signal
 
-Changes = Dict[str, Any]  # the fields of an update, except for its filter
+Changes = dict[str, Any]  # the fields of an update, except for its filter
 
 CLAIM = "_claim"  # the field with the id of a job's latest claim
 CLAIM_BYTES = 8  # A claim id is short, because a full store accepts only small updates.
@@ -60,20 +61,18 @@ async def bury(apply: Callable[[Changes], Awaitable[object]]) -> bool:
 class Jobs:
     """The collection that holds a queue's jobs, with methods to claim them."""
 
-    def __init__(
-        self, core: Core, options: Options, name: str, max_attempts: Optional[int]
-    ) -> None:
+    def __init__(self, core: Core, options: Options, name: str, max_attempts: int | None) -> None:
         self.core, self.options = core, replace(options, key="")
         self.name, self.max_attempts = name, max_attempts
 
-    async def update(self, filter: Filter, changes: Changes) -> Optional[Document]:
+    async def update(self, filter: Filter, changes: Changes) -> Document | None:
         """Change the first job that matches, and return it."""
         body = encode(update_members(filter, **changes))
         request = write_request("POST", path("doc", self.name, "update"), body)
         updated = read_documents(json.loads(await Call(self.core, self.options, request).read()))
         return updated[0] if updated else None
 
-    async def claim(self, timeout: TTL) -> Optional[Document]:
+    async def claim(self, timeout: TTL) -> Document | None:
         """Claim the first due job that may run. Earlier due jobs become dead letters."""
         while True:
             try:
@@ -89,7 +88,7 @@ class Jobs:
             if job:
                 return job
 
-    async def _claim_refused(self, timeout: TTL) -> Optional[Document]:
+    async def _claim_refused(self, timeout: TTL) -> Document | None:
         """Retry a refused claim, if need be without a claim id, or make the job a dead letter."""
         # The error does not say which job could not be claimed. Find its id with an update that
         # selects the same job but does not make its document larger.
@@ -109,7 +108,7 @@ class Jobs:
         await self._set_aside(first.id, reason, update)
         return None
 
-    async def admit(self, claimed: Document) -> Optional[Document]:
+    async def admit(self, claimed: Document) -> Document | None:
         """Return a claimed job, or turn it into a dead letter if it must not run."""
         if claimed.doc is None:
             message = f"the token may not read job {claimed.id} of {self.name}"
@@ -203,5 +202,4 @@ class Claimed(Protocol):
     """A job of the blocking client or the asyncio client."""
 
     @property
-    def claim(self) -> Claim:
-        ...
+    def claim(self) -> Claim: ...

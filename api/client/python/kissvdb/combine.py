@@ -8,7 +8,7 @@ import time
 from copy import copy
 from dataclasses import replace
 from functools import partial
-from typing import Any, Dict, Optional
+from typing import Any
 
 from .call import Call, new_key, proxy_refused
 from .combiner import SEND_ALONE, Group, Results
@@ -66,7 +66,7 @@ def _may_share(options: Options, request: Request) -> bool:
 
 
 async def _send_alone(
-    core: Core, options: Options, request: Request, user: Optional[User] = None
+    core: Core, options: Options, request: Request, user: User | None = None
 ) -> Any:
     return json.loads(await Call(core, options, request, user).read())
 
@@ -94,7 +94,7 @@ class GroupCall(Call):
         shared = replace(options, api_key=group.credential.value)
         super().__init__(core, shared, Request("POST", at, kind=kind))
         self.combiner = options.reads if reads else options.writes
-        self.elements: Dict[object, bytes] = {}  #: the encoded form of each call in the request
+        self.elements: dict[object, bytes] = {}  #: the encoded form of each call in the request
         self._group = group
         self._credential = group.credential.value
         self._callers_serve = options.user().handles_refusals()
@@ -174,7 +174,7 @@ async def _send_group(core: Core, options: Options, kind: Kind, group: Group) ->
     return dict(zip(elements, [call if result is None else result for result in results]))
 
 
-def _refusal_of_group(error: Error) -> Optional[Error]:
+def _refusal_of_group(error: Error) -> Error | None:
     """Return the refusal if the request had no effect and its calls may succeed separately."""
     if isinstance(error, UnknownOutcome):
         # All attempts had the same permissions, so a forbidden operation was refused every time and

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from typing import Any, Awaitable, Callable, Coroutine, Dict, Optional
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
 
 from .credential import SharedCredential, User
 from .process import CannotStart, ForkSafe
@@ -23,7 +24,7 @@ STALL_TIME = 0.005
 # The result that tells a call that it had no effect and must be sent in its own request.
 SEND_ALONE = object()
 
-Results = Dict[object, Any]  #: maps each call to its result
+Results = dict[object, Any]  #: maps each call to its result
 SendGroup = Callable[["Group"], Awaitable[Results]]  #: sends the calls of a group in one request
 
 
@@ -34,9 +35,9 @@ class Group:
         self, net: Net, credential: str, run: Callable[[Group], Coroutine[Any, Any, Results]]
     ) -> None:
         self.credential = SharedCredential(net, credential)
-        self.elements: Dict[object, bytes] = {}  #: the encoded form of each call not yet canceled
+        self.elements: dict[object, bytes] = {}  #: the encoded form of each call not yet canceled
         #: Exists while a sent request may still take effect, and is set when it no longer can.
-        self.offer: Optional[Signal] = None
+        self.offer: Signal | None = None
         self.due = net.signal()
         self.context = net.context()
         self.job = net.start(run(self))
@@ -51,9 +52,9 @@ class Combiner(ForkSafe):
 
     def _reset(self) -> None:
         super()._reset()
-        self._in_flight: Dict[object, int] = {}  # maps each request to its number of calls
+        self._in_flight: dict[object, int] = {}  # maps each request to its number of calls
         self._crowded = False  # whether CROWD calls were in flight when the last group was sent
-        self._open: Optional[Group] = None  # the unsent group that new calls join
+        self._open: Group | None = None  # the unsent group that new calls join
         self._paused_until = 0.0
 
     def enter(self, request: object) -> bool:
@@ -108,7 +109,7 @@ class Combiner(ForkSafe):
             self._leave(group, call, stray)
             raise
 
-    def offer(self, net: Net, group: Group) -> Dict[object, bytes]:
+    def offer(self, net: Net, group: Group) -> dict[object, bytes]:
         """Return the elements for the next attempt. They count as sent until `settle` is called."""
         with self._lock:
             group.offer = net.signal()

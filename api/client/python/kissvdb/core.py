@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import ssl
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
-from typing import Dict, List, Mapping, Optional, Set, Tuple
 from weakref import WeakSet
 
 from .budget import RetryBudget
@@ -51,7 +51,7 @@ class BufferedResponse:
     """A response whose body has been read."""
 
     status: int
-    headers: Dict[str, str]
+    headers: dict[str, str]
     body: bytes
 
 
@@ -68,7 +68,7 @@ class Watchdog:
     """Aborts a request at its deadline, or when its node is unhealthy and another is healthy."""
 
     core: Core
-    endpoint: Optional[Endpoint]  #: the node to probe, or None to disable failover
+    endpoint: Endpoint | None  #: the node to probe, or None to disable failover
     deadline: float
     interval: float = CHECK_INTERVAL  #: idle time after which the node is probed
     max_idle: float = float("inf")  #: idle time after which the request fails
@@ -102,9 +102,9 @@ class Core(ForkSafe):
     def __init__(
         self,
         net: Net,
-        urls: List[str],
+        urls: list[str],
         api_key: APIKey,
-        tls: Optional[ssl.SSLContext],
+        tls: ssl.SSLContext | None,
         wait_for_nodes: bool = False,
     ) -> None:
         super().__init__()
@@ -119,8 +119,8 @@ class Core(ForkSafe):
         # This key is for probes and discovery. Calls use the key in their options.
         self._api_key = api_key
         self._tls = tls
-        self._idle: Dict[Address, List[Connection]] = {}
-        self._busy: Set[Connection] = set()
+        self._idle: dict[Address, list[Connection]] = {}
+        self._busy: set[Connection] = set()
         self._max_idle = IDLE_CONNECTIONS
         self._discovery_at = 0.0  # when the next round is due
         self._discovery_backoff = DISCOVERY_MIN_BACKOFF
@@ -169,7 +169,7 @@ class Core(ForkSafe):
 
     async def _connect(
         self, e: Endpoint, fresh: bool, watchdog: Watchdog
-    ) -> Tuple[Connection, bool]:
+    ) -> tuple[Connection, bool]:
         """Return a connection, and whether it comes from the pool."""
         address = (e.host, e.port, e.encrypted)
         idle = [] if fresh else self._idle.get(address, [])
@@ -267,7 +267,7 @@ class Core(ForkSafe):
 
     async def _ask(
         self, e: Endpoint, path: str, timeout: float, api_key: APIKey = ""
-    ) -> Tuple[Optional[BufferedResponse], float]:
+    ) -> tuple[BufferedResponse | None, float]:
         """Return the response to a health check, if there is one, and how long it has taken."""
         # An error of the token function says nothing about the node, so the check goes on without.
         request, start = Request("GET", path, credential=try_current(api_key)), time.monotonic()
@@ -341,7 +341,7 @@ class Core(ForkSafe):
             await self._refresh_members(self._api_key or api_key, timeout)
         await self._any_other_ready(e, watchdog)
 
-    async def ready_others(self, e: Endpoint, api_key: APIKey) -> List[Endpoint]:
+    async def ready_others(self, e: Endpoint, api_key: APIKey) -> list[Endpoint]:
         """Return the endpoints other than `e` that are ready, after discovering them if need be."""
         if not self.nodes.knows_members():
             await self._refresh_members(self._api_key or api_key)
@@ -409,7 +409,7 @@ class Core(ForkSafe):
             return False
 
 
-def clock_skew(headers: Mapping[str, str]) -> Optional[float]:
+def clock_skew(headers: Mapping[str, str]) -> float | None:
     """Return how far the sender's clock is ahead, according to the Date header."""
     try:
         return parsedate_to_datetime(headers["date"]).timestamp() - time.time()

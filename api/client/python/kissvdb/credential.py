@@ -5,12 +5,12 @@ from __future__ import annotations
 import inspect
 import logging
 import threading
-from typing import Callable, Optional, Union
+from collections.abc import Callable
 
 from .transport import Net
 
 #: an API key, a token, or a function that returns the current token, if there is one
-APIKey = Union[str, Callable[[], Optional[str]]]
+APIKey = str | Callable[[], str | None]
 OnRefused = Callable[[str], object]  #: a function that receives a refused token
 
 MAX_REPLACEMENTS = 2  # how often in a row a call replaces a refused token
@@ -43,11 +43,11 @@ def check_on_refused(on_refused: object) -> None:
 class User:
     """The user for whom one or more calls act, represented by that user's latest credential."""
 
-    def __init__(self, api_key: APIKey, on_refused: Optional[OnRefused]) -> None:
+    def __init__(self, api_key: APIKey, on_refused: OnRefused | None) -> None:
         self._api_key, self._on_refused = api_key, on_refused
-        self._credential: Optional[str] = None
+        self._credential: str | None = None
         #: Why the token function had no first token. A later token may be another user's.
-        self.failure: Optional[OSError] = None
+        self.failure: OSError | None = None
 
     def credential(self) -> str:
         """Return the credential. Only the first successful call asks the token function."""

@@ -6,7 +6,7 @@ import json
 import math
 import time
 from dataclasses import dataclass, field, fields, replace
-from typing import Any, Dict, List, Optional
+from typing import Any
 
 from .call import Call
 from .core import Core
@@ -29,14 +29,14 @@ class PassageHit:
     doc: Any = None  #: the requested fields of the document, if any
     #: The cosine between the passage and the question. It is None if the answer is not `semantic`,
     #: or if the node is of version 0.8.
-    similarity: Optional[float] = None
+    similarity: float | None = None
 
 
 @dataclass(frozen=True)
 class Answer:
     """The passages that best match a question."""
 
-    hits: List[PassageHit]  #: the hits, best first
+    hits: list[PassageHit]  #: the hits, best first
     #: False if the question could not be embedded, so that the hits are ranked by words alone.
     semantic: bool
 
@@ -54,38 +54,38 @@ class EmbeddingStatus:
     """The arguments of `set_embedding`, and how far the cluster has got with them."""
 
     model: str
-    fields: List[str]
+    fields: list[str]
     passage_bytes: int
     max_passages: int
-    filter_fields: List[str] = field(default_factory=list)
-    dimensions: Optional[int] = None
+    filter_fields: list[str] = field(default_factory=list)
+    dimensions: int | None = None
     passage_prefix: str = ""
     question_prefix: str = ""
     passages: int = 0  #: the number of passages that have a vector
     queued: int = 0  #: the number of documents that wait
     failed: int = 0  #: the number of passages and documents that were set aside
-    failures: List[EmbeddingFailure] = field(default_factory=list)  #: the first few of those
-    error: Optional[str] = None  #: the last error
-    next: Optional[EmbeddingStatus] = None  #: the setting to which a switch is pending
+    failures: list[EmbeddingFailure] = field(default_factory=list)  #: the first few of those
+    error: str | None = None  #: the last error
+    next: EmbeddingStatus | None = None  #: the setting to which a switch is pending
     #: Whether no switch is pending, and every change that the client has seen is embedded or set
     #: aside.
     ready: bool = False
-    title_field: Optional[str] = None
+    title_field: str | None = None
     #: Whether the cluster does not switch to this setting, because answers would be lost. `error`
     #: says why.
     held: bool = False
 
 
-def _known(cls: Any, data: Dict[str, Any]) -> Dict[str, Any]:
+def _known(cls: Any, data: dict[str, Any]) -> dict[str, Any]:
     """Return the members of a response that are fields of a dataclass."""
     return {f.name: data[f.name] for f in fields(cls) if data.get(f.name) is not None}
 
 
-def read_answer(data: Dict[str, Any]) -> Answer:
+def read_answer(data: dict[str, Any]) -> Answer:
     return Answer([PassageHit(**_known(PassageHit, hit)) for hit in data["hits"]], data["semantic"])
 
 
-def read_status(data: Dict[str, Any]) -> EmbeddingStatus:
+def read_status(data: dict[str, Any]) -> EmbeddingStatus:
     known = _known(EmbeddingStatus, data)
     known["failures"] = [EmbeddingFailure(f["id"], f["error"]) for f in known.get("failures", ())]
     if "next" in known:
@@ -100,7 +100,7 @@ async def send_embed(core: Core, options: Options, request: Request) -> Any:
 
 
 async def wait_until_ready(
-    core: Core, options: Options, request: Request, timeout: Optional[float]
+    core: Core, options: Options, request: Request, timeout: float | None
 ) -> EmbeddingStatus:
     """Repeat a request for the status until it is ready, a switch is held, or time runs out."""
     deadline = math.inf if timeout is None else time.monotonic() + timeout

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Dict, Iterator, List, Optional, Type
 
 
 class Error(Exception):
@@ -16,13 +16,13 @@ class Error(Exception):
         self.sqlite_code = ""  #: SQLite's result code, if any, such as SQLITE_CONSTRAINT_UNIQUE
         self.status = 0  #: the HTTP status, or 0 if there was no response
         #: index of the refused operation of a transaction or batch
-        self.operation: Optional[int] = None
+        self.operation: int | None = None
         self.offset = 0  #: the offset that the error reflects, if it depends on the data
         self.node = ""  #: id of the node that responded
         self.leader = ""  #: URL of the leader, if relevant and known
         self.request_id = ""  #: id of the request in the node's log
         #: the results of the items that `upsert_many` or `delete_many` completed before it failed
-        self.results: List[Optional[Error]] = []
+        self.results: list[Error | None] = []
 
     def __str__(self) -> str:
         return f"{self.code}: {self.message}"
@@ -60,7 +60,7 @@ class UnknownOutcome(Error):
     """
 
 
-_CLASSES: Dict[str, Type[Error]] = {
+_CLASSES: dict[str, type[Error]] = {
     "invalid_argument": InvalidRequest,
     "dim_mismatch": InvalidRequest,
     "sqlite_error": InvalidRequest,
@@ -94,14 +94,16 @@ _CLASSES: Dict[str, Type[Error]] = {
 
 # Maps the messages with which a node recommends another route to messages that recommend a method.
 _WRONG_METHOD = {
-    "the statement only reads: send it to /v1/sql/query":
-        "the statement only reads: run it with db.query",
-    "the statement writes: queries only read, /v1/sql/exec writes":
-        "the statement writes: run it with db.execute",
+    "the statement only reads: send it to /v1/sql/query": (
+        "the statement only reads: run it with db.query"
+    ),
+    "the statement writes: queries only read, /v1/sql/exec writes": (
+        "the statement writes: run it with db.execute"
+    ),
 }
 
 
-def new_error(code: str, message: str, sqlite_code: Optional[str] = None) -> Error:
+def new_error(code: str, message: str, sqlite_code: str | None = None) -> Error:
     """Return an error of the class for its code."""
     message = _WRONG_METHOD.get(message, message)
     error = _CLASSES.get(sqlite_code or "", _CLASSES.get(code, Error))(code, message)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import List, Mapping, Optional, Set
+from collections.abc import Mapping
 
 from .core import Core
 from .credential import APIKey
@@ -30,8 +30,8 @@ class RouteSearch:
     """The search of one call."""
 
     def __init__(self, core: Core) -> None:
-        self.pending: Optional[List[Endpoint]] = None  #: the endpoints left to try, during a search
-        self._lacking: Set[Endpoint] = set()
+        self.pending: list[Endpoint] | None = None  #: the endpoints left to try, during a search
+        self._lacking: set[Endpoint] = set()
         self._core = core
 
     async def go_on(self, e: Endpoint, api_key: APIKey, attempts_at_e: int) -> bool:

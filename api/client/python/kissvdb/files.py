@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import math
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Dict, Mapping, Optional, Union
+from typing import Any
 from urllib.parse import unquote
 
 from .call import Call
@@ -16,8 +17,8 @@ from .models import Result, Rows, from_numpy, param
 from .options import Options
 from .request import Kind, Request, as_text, path
 
-Bytes = Union[bytes, bytearray, memoryview]
-FileParams = Optional[Mapping[str, Any]]
+Bytes = bytes | bytearray | memoryview
+FileParams = Mapping[str, Any] | None
 
 OCTET_STREAM = "application/octet-stream"
 # The parameters that have a meaning on all routes.
@@ -34,7 +35,7 @@ class File:
 
     data: bytes = field(repr=False)
     type: str  #: the media type, such as image/png
-    name: Optional[str] = None  #: the column `name` of the query, if it has a value
+    name: str | None = None  #: the column `name` of the query, if it has a value
 
 
 async def upload(
@@ -66,7 +67,7 @@ async def download(core: Core, options: Options, name: str, params: FileParams) 
     return File(data, call.headers.get("content-type", OCTET_STREAM), file_name)
 
 
-def _query(params: FileParams) -> Dict[str, str]:
+def _query(params: FileParams) -> dict[str, str]:
     """Return the members of a query string, or raise if a node would not bind them as they are."""
     if params is None:
         return {}
@@ -86,7 +87,7 @@ def _query(params: FileParams) -> Dict[str, str]:
     return query
 
 
-def _text_of(value: Any) -> Optional[str]:
+def _text_of(value: Any) -> str | None:
     """Return the text of an SQL parameter, or None if no text represents the value."""
     if isinstance(value, (list, tuple)):
         return None
@@ -96,7 +97,7 @@ def _text_of(value: Any) -> Optional[str]:
     return as_text(value) if isinstance(value, (str, int)) and not isinstance(value, bool) else None
 
 
-def _name_in(disposition: str) -> Optional[str]:
+def _name_in(disposition: str) -> str | None:
     """Return the name in a Content-Disposition."""
     values = {
         name.lower(): plain or re.sub(r"\\(.)", r"\1", quoted)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import AsyncGenerator
 from contextlib import nullcontext
-from typing import Any, AsyncGenerator, Dict, Optional
+from typing import Any
 
 from .call import Call
 from .core import Core
@@ -16,8 +17,8 @@ from .request import read_request
 
 
 async def find_pages(
-    core: Core, options: Options, at: str, member: str, query: Dict[str, Any], limit: Optional[int]
-) -> AsyncGenerator[Any, None]:
+    core: Core, options: Options, at: str, member: str, query: dict[str, Any], limit: int | None
+) -> AsyncGenerator[Any]:
     """Yield `page[member]` for each page of results, with up to `limit` items in total."""
     left = sys.maxsize if limit is None else limit
     if left < 0:
@@ -32,13 +33,13 @@ async def find_pages(
         left -= len(page[member])
 
 
-async def count_matching(core: Core, options: Options, at: str, filter: Optional[Filter]) -> int:
+async def count_matching(core: Core, options: Options, at: str, filter: Filter | None) -> int:
     """Return the number of items that match a filter."""
     page = await _fetch(core, options, at, omit_none(filter=filter, count=True, limit=1))
     return int(page["count"])
 
 
-async def _fetch(core: Core, options: Options, at: str, query: Dict[str, Any]) -> Any:
+async def _fetch(core: Core, options: Options, at: str, query: dict[str, Any]) -> Any:
     is_vector = at.startswith("/v1/vector/")
     with explain_missing_route("find or count vectors") if is_vector else nullcontext():
         return json.loads(await Call(core, options, read_request(at, encode(query))).read())

@@ -7,20 +7,10 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import (
-    AsyncGenerator,
-    Awaitable,
-    Callable,
-    Dict,
-    List,
-    Optional,
-    Protocol,
-    Tuple,
-    TypeVar,
-    Union,
-)
+from typing import Protocol, TypeVar
 
 from .transport import RECEIVE_SIZE, IOTimeout, Transport
 
@@ -31,14 +21,14 @@ MAX_HEAD = 1 << 18
 VERSION = b"HTTP/1."  # the beginning of every response
 HEAD_END = re.compile(b"\n\r?\n")
 
-Address = Tuple[str, int, bool]  # host, port, encrypted
+Address = tuple[str, int, bool]  # host, port, encrypted
 
 
 class UnexpectedEOF(ConnectionError):
     """The connection was closed before the end of the response."""
 
 
-def number(text: Union[str, bytes], base: int = 10) -> int:
+def number(text: str | bytes, base: int = 10) -> int:
     with suppress(ValueError):
         if (value := int(text, base)) >= 0:
             return value
@@ -61,18 +51,18 @@ class Watchdog(Protocol):
 class Response:
     """A response whose body has not been read."""
 
-    def __init__(self, connection: Connection, status: int, headers: Dict[str, str]) -> None:
+    def __init__(self, connection: Connection, status: int, headers: dict[str, str]) -> None:
         self.connection = connection
         self.status = status
         self.headers = headers  #: the headers, with names in lower case
         self.resent = False  #: whether the request was first sent on a connection that broke
         self._chunked = headers.get("transfer-encoding", "").lower() == "chunked"
         # The unread bytes of the body or of the current chunk, or None if no size is known.
-        self._left: Optional[int] = None
+        self._left: int | None = None
         if not self._chunked and "content-length" in headers:
             self._left = number(headers["content-length"])
 
-    async def parts(self) -> AsyncGenerator[bytes, None]:
+    async def parts(self) -> AsyncGenerator[bytes]:
         """Yield the body as it arrives."""
         while part := await self._next_part():
             yield part
@@ -107,7 +97,7 @@ class Response:
             pass  # The last chunk may have trailers.
 
 
-async def whole_lines(parts: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
+async def whole_lines(parts: AsyncGenerator[bytes]) -> AsyncGenerator[bytes]:
     """Yield a body in parts that end with a line. An incomplete last line is dropped."""
     buffer = bytearray()
     async for part in parts:
@@ -126,7 +116,7 @@ class Connection:
         self.address = address
         self.idle = False  #: whether the last response was read completely
         self.received = False  #: whether any bytes of the current response have arrived
-        self.watchdog: Optional[Watchdog] = None  #: the watchdog of the current request
+        self.watchdog: Watchdog | None = None  #: the watchdog of the current request
         self._buffer = bytearray()
 
     async def round_trip(self, request: bytes, watchdog: Watchdog) -> Response:
@@ -142,14 +132,14 @@ class Connection:
         while True:
             status_line, *fields = await self._head()
             status = status_line.partition(" ")[2]
-            headers: Dict[str, str] = {}
+            headers: dict[str, str] = {}
             for line in fields:
                 name, _, value = line.partition(":")
                 headers[name.lower()] = value.strip()
             if not status.startswith("1"):  # skip informational responses
                 return Response(self, number(status[:3]), headers)
 
-    async def _head(self) -> List[str]:
+    async def _head(self) -> list[str]:
         """Return the status line and the header lines of the next response."""
         while VERSION.startswith(self._buffer[: len(VERSION)]):
             if end := HEAD_END.search(self._buffer):

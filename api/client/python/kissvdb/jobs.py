@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, Dict, Iterator, List, Optional
+from typing import Any
 
 from .call import FOREVER, MAX_BACKOFF, uuid7
 from .core import Core
@@ -35,7 +36,7 @@ class JobIDs(ForkSafe):
 new_job_id = JobIDs()
 
 
-def new_job(id: str, payload: Any, delay: TTL) -> Dict[str, Any]:
+def new_job(id: str, payload: Any, delay: TTL) -> dict[str, Any]:
     """Return the arguments of the update that creates a job."""
     job = {"payload": literal(payload), "due": store_time(delay), "attempts": 0}
     return {"filter": {"$id": id}, "set": job, "upsert": True}
@@ -58,8 +59,8 @@ class Waiters(ForkSafe):
 
     def _reset(self) -> None:
         super()._reset()
-        self._signals: List[Signal] = []
-        self._watch: Optional[Watch] = None
+        self._signals: list[Signal] = []
+        self._watch: Watch | None = None
         self._due = FOREVER  # when the first waiter should claim, by the monotonic clock
         self._recheck = MIN_RECHECK
         self._ahead = -FOREVER  # the store's clock is at least this far ahead of the monotonic one
@@ -103,7 +104,7 @@ class Waiters(ForkSafe):
                     return True
             await signal.wait(min(due, deadline) - now)
 
-    def _changed(self, watch: Watch, state: Optional[View]) -> None:
+    def _changed(self, watch: Watch, state: View | None) -> None:
         with self._lock:
             if watch is not self._watch:
                 return

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import List, Mapping, Tuple
 
 from .call import Call
 from .core import Core
@@ -27,7 +27,7 @@ class Journal:
         self.position = ""  #: the last statement's position, or empty if no node reported it
         self._core, self._options = core, options
         self._enabled = id.startswith(DRAFTS_MARK)
-        self._drafts: List[Tuple[bytes, str]] = []
+        self._drafts: list[tuple[bytes, str]] = []
 
     def note(self, headers: Mapping[str, str], body: bytes) -> None:
         """Record an answered statement, and drop the drafts that have reached the Raft log."""

@@ -13,11 +13,11 @@ from __future__ import annotations
 
 import json
 import math
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from hashlib import sha256
 from operator import mul
-from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple, Type
-from typing import TypeVar, Union
+from typing import Any, TypeVar
 from uuid import uuid4
 
 try:
@@ -55,7 +55,7 @@ _ID_FIELD = _MARK + "id"
 _MAX_ID_BYTES = 128  # the nodes' default value of MAX_ID_LEN
 
 # These functions map the scores of each metric to the range from 0 to 1, and keep their order.
-_RELEVANCE: Dict[str, Callable[[float], float]] = {
+_RELEVANCE: dict[str, Callable[[float], float]] = {
     "cosine": lambda score: min(max((1 + score) / 2, 0.0), 1.0),
     "dot": lambda score: (1 + score / (1 + abs(score))) / 2,
     "euclidean": lambda score: 1 / (1 - score),
@@ -80,7 +80,7 @@ class KissVDBVectorStore(VectorStore):
         collection: str,
         embedding: Embeddings,
         *,
-        metric: Optional[str] = None,
+        metric: str | None = None,
     ) -> None:
         """Open a collection. If it is missing, embed a word to learn the dimension, and create it.
 
@@ -108,12 +108,12 @@ class KissVDBVectorStore(VectorStore):
 
     @classmethod
     def from_texts(
-        cls: Type[_Store],
+        cls: type[_Store],
         texts: Iterable[str],
         embedding: Embeddings,
-        metadatas: Optional[Iterable[Mapping[Any, Any]]] = None,
+        metadatas: Iterable[Mapping[Any, Any]] | None = None,
         *,
-        ids: Optional[Iterable[Optional[Name]]] = None,
+        ids: Iterable[Name | None] | None = None,
         batch_size: int = MAX_ITEMS,
         **kwargs: Any,
     ) -> _Store:
@@ -124,7 +124,7 @@ class KissVDBVectorStore(VectorStore):
 
     @classmethod
     def from_documents(
-        cls: Type[_Store], documents: Iterable[Document], embedding: Embeddings, **kwargs: Any
+        cls: type[_Store], documents: Iterable[Document], embedding: Embeddings, **kwargs: Any
     ) -> _Store:
         """Like `from_texts`. The keyword `ids` takes precedence over the ids of the documents."""
         # In langchain-core 0.3.0, the inherited method and its asynchronous twin drop the ids.
@@ -137,7 +137,7 @@ class KissVDBVectorStore(VectorStore):
 
     @classmethod
     async def afrom_documents(
-        cls: Type[_Store], documents: Iterable[Document], embedding: Embeddings, **kwargs: Any
+        cls: type[_Store], documents: Iterable[Document], embedding: Embeddings, **kwargs: Any
     ) -> _Store:
         """Like `from_documents`."""
         store: _Store = await run_in_executor(
@@ -153,12 +153,12 @@ class KissVDBVectorStore(VectorStore):
     def add_texts(
         self,
         texts: Iterable[str],
-        metadatas: Optional[Iterable[Mapping[Any, Any]]] = None,
+        metadatas: Iterable[Mapping[Any, Any]] | None = None,
         *,
-        ids: Optional[Iterable[Optional[Name]]] = None,
+        ids: Iterable[Name | None] | None = None,
         batch_size: int = MAX_ITEMS,
         **kwargs: Any,
-    ) -> List[str]:
+    ) -> list[str]:
         """Add or replace any number of texts, and return their ids. A missing id becomes a UUID.
 
         The texts are embedded and written `batch_size` at a time. The call is not atomic: after an
@@ -180,7 +180,7 @@ class KissVDBVectorStore(VectorStore):
             _raise_first(names[part], self._vectors.upsert_many(points))
         return names
 
-    def add_documents(self, documents: Iterable[Document], **kwargs: Any) -> List[str]:
+    def add_documents(self, documents: Iterable[Document], **kwargs: Any) -> list[str]:
         """Like `add_texts`. The keyword `ids` takes precedence over the ids of the documents."""
         documents = list(documents)
         if kwargs.get("ids") is None:
@@ -190,9 +190,9 @@ class KissVDBVectorStore(VectorStore):
 
     def delete(
         self,
-        ids: Optional[Iterable[Name]] = None,
+        ids: Iterable[Name] | None = None,
         *,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         **kwargs: Any,
     ) -> bool:
         """Delete the documents with these ids, or those that match a filter that is not empty.
@@ -210,38 +210,38 @@ class KissVDBVectorStore(VectorStore):
             raise ValueError("delete needs either ids or a filter that is not empty")
         return True
 
-    async def adelete(self, ids: Optional[Iterable[Name]] = None, **kwargs: Any) -> bool:
+    async def adelete(self, ids: Iterable[Name] | None = None, **kwargs: Any) -> bool:
         """Like `delete`."""
         # In langchain-core 0.3.0, `aindex` refuses a store that inherits this method.
         deleted: bool = await run_in_executor(None, self.delete, ids, **kwargs)
         return deleted
 
-    def get_by_ids(self, ids: Iterable[Name], /) -> List[Document]:
+    def get_by_ids(self, ids: Iterable[Name], /) -> list[Document]:
         """Return the documents that exist, each once, in the order of `ids`."""
         wanted = list(dict.fromkeys(_point_id(_as_id(id)) for id in _as_list("ids", ids)))
-        found: Dict[str, Point] = {}
+        found: dict[str, Point] = {}
         for start in range(0, len(wanted), MAX_ITEMS):
             part = slice(start, start + MAX_ITEMS)
             found.update((p.id, p) for p in self._vectors.find({"$id": {"$in": wanted[part]}}))
         return [_document(found[id]) for id in wanted if id in found]
 
     def similarity_search(
-        self, query: str, k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
-    ) -> List[Document]:
+        self, query: str, k: int = 4, filter: Filter | None = None, **kwargs: Any
+    ) -> list[Document]:
         """Return the `k` documents that are most similar to a text and match the filter."""
         vector = self._embedding.embed_query(query)
         return self.similarity_search_by_vector(vector, k, filter, **kwargs)
 
     def similarity_search_by_vector(
-        self, embedding: Vector, k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
-    ) -> List[Document]:
+        self, embedding: Vector, k: int = 4, filter: Filter | None = None, **kwargs: Any
+    ) -> list[Document]:
         """Like `similarity_search`, for a vector."""
         scored = self.similarity_search_with_score_by_vector(embedding, k, filter, **kwargs)
         return [document for document, _ in scored]
 
     def similarity_search_with_score(
-        self, query: str, k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
-    ) -> List[Tuple[Document, float]]:
+        self, query: str, k: int = 4, filter: Filter | None = None, **kwargs: Any
+    ) -> list[tuple[Document, float]]:
         """Like `similarity_search`, with scores. A higher score is better with every metric.
 
         The score s is the cosine, the inner product or the negative distance. The relevance, to
@@ -251,8 +251,8 @@ class KissVDBVectorStore(VectorStore):
         return self.similarity_search_with_score_by_vector(vector, k, filter, **kwargs)
 
     def similarity_search_with_score_by_vector(
-        self, embedding: Vector, k: int = 4, filter: Optional[Filter] = None, **kwargs: Any
-    ) -> List[Tuple[Document, float]]:
+        self, embedding: Vector, k: int = 4, filter: Filter | None = None, **kwargs: Any
+    ) -> list[tuple[Document, float]]:
         """Like `similarity_search_with_score`, for a vector."""
         _refuse(kwargs)
         hits = self._vectors.search(embedding, k, filter=_point_filter(filter), with_meta=True)
@@ -267,9 +267,9 @@ class KissVDBVectorStore(VectorStore):
         k: int = 4,
         fetch_k: int = 20,
         lambda_mult: float = 0.5,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         **kwargs: Any,
-    ) -> List[Document]:
+    ) -> list[Document]:
         """Choose `k` of the `fetch_k` nearest documents that also differ from each other.
 
         `lambda_mult` is from 0, for the greatest diversity, to 1, for the greatest similarity. The
@@ -286,9 +286,9 @@ class KissVDBVectorStore(VectorStore):
         k: int = 4,
         fetch_k: int = 20,
         lambda_mult: float = 0.5,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         **kwargs: Any,
-    ) -> List[Document]:
+    ) -> list[Document]:
         """Like `max_marginal_relevance_search`, for a vector."""
         _refuse(kwargs)
         if not 0 <= lambda_mult <= 1:
@@ -322,11 +322,11 @@ class KissVDBRetriever(BaseRetriever):
     client: Client
     collection: str
     k: int = 4
-    filter: Optional[Filter] = None
+    filter: Filter | None = None
     per_document: int = 1
-    fields: Optional[Sequence[str]] = None
-    language: Optional[str] = None
-    text_weight: Optional[float] = None
+    fields: Sequence[str] | None = None
+    language: str | None = None
+    text_weight: float | None = None
 
     def __init__(self, client: Client, collection: str, **options: Any) -> None:
         _check_client(client)
@@ -335,7 +335,7 @@ class KissVDBRetriever(BaseRetriever):
 
     def _get_relevant_documents(
         self, query: str, *, run_manager: CallbackManagerForRetrieverRun, **kwargs: Any
-    ) -> List[Document]:
+    ) -> list[Document]:
         names = ("filter", "per_document", "fields", "language", "text_weight")
         options = {name: kwargs.pop(name, getattr(self, name)) for name in names}
         limit = kwargs.pop("k", self.k)
@@ -345,9 +345,9 @@ class KissVDBRetriever(BaseRetriever):
 
     async def _aget_relevant_documents(
         self, query: str, *, run_manager: AsyncCallbackManagerForRetrieverRun, **kwargs: Any
-    ) -> List[Document]:
+    ) -> list[Document]:
         # The inherited method takes no keywords.
-        documents: List[Document] = await run_in_executor(
+        documents: list[Document] = await run_in_executor(
             None, self._get_relevant_documents, query, run_manager=run_manager.get_sync(), **kwargs
         )
         return documents
@@ -369,13 +369,13 @@ def _refuse(kwargs: Mapping[str, Any]) -> None:
             raise TypeError(f"unexpected keyword argument {name!r}")
 
 
-def _as_list(name: str, values: Iterable[Any]) -> List[Any]:
+def _as_list(name: str, values: Iterable[Any]) -> list[Any]:
     if isinstance(values, (str, bytes, Mapping)):
         raise TypeError(f"{name} must be a list, not {type(values).__name__}")
     return list(values)
 
 
-def _one_per_text(name: str, values: Optional[Iterable[Any]], texts: List[str]) -> List[Any]:
+def _one_per_text(name: str, values: Iterable[Any] | None, texts: list[str]) -> list[Any]:
     listed = [None] * len(texts) if values is None else _as_list(name, values)
     if len(listed) != len(texts):
         raise ValueError(f"there are {len(listed)} {name} for {len(texts)} texts")
@@ -389,7 +389,7 @@ def _as_id(id: object) -> str:
     return name
 
 
-def _raise_first(ids: List[str], errors: List[Optional[Error]]) -> None:
+def _raise_first(ids: list[str], errors: list[Error | None]) -> None:
     """Raise the first error of a batch, with the id of its document."""
     for id, error in zip(ids, errors):
         if error:
@@ -411,7 +411,7 @@ def _point_id(id: str) -> str:
     return encoded[:room].decode(errors="ignore") + suffix
 
 
-def _point_filter(filter: Optional[Filter]) -> Any:
+def _point_filter(filter: Filter | None) -> Any:
     """Return a filter in which the ids that $id must equal, or must not, are those of points."""
     if filter is not None and not isinstance(filter, Mapping):
         raise TypeError(f"filter must be a dict, not {type(filter).__name__}")
@@ -427,7 +427,7 @@ def _point_filter(filter: Optional[Filter]) -> Any:
     return convert(filter, False)
 
 
-def _meta(index: int, id: str, text: str, metadata: Optional[Mapping[Any, Any]]) -> Dict[str, Any]:
+def _meta(index: int, id: str, text: str, metadata: Mapping[Any, Any] | None) -> dict[str, Any]:
     """Return the metadata of a document's point, or raise an error if it is not JSON.
 
     The error also names the document's index in the call, because its id may have been generated.
@@ -463,7 +463,7 @@ def _check_json(value: Any, name: str) -> None:
     raise kind(f"{name}: {refusal}") from refusal
 
 
-def _refusal(value: Any) -> Optional[Exception]:
+def _refusal(value: Any) -> Exception | None:
     """Return the reason why a value cannot be stored, if there is one."""
     try:
         encode(_map_keys(_escape, value))
@@ -472,7 +472,7 @@ def _refusal(value: Any) -> Optional[Exception]:
     return None
 
 
-def _document(point: Union[Point, Hit]) -> Document:
+def _document(point: Point | Hit) -> Document:
     if not isinstance(point.meta, dict) or _TEXT_FIELD not in point.meta:
         raise ValueError(f"point {point.id!r} has no text: KissVDBVectorStore has not written it")
     meta = dict(point.meta)
@@ -503,7 +503,7 @@ def _unescape(key: str) -> Any:
 # Results
 
 
-class _PassageMetadata(Dict[str, Any]):
+class _PassageMetadata(dict[str, Any]):
     """The metadata of a passage. Two of them are compared without what depends on the question.
 
     LangChain finds repeated documents by their equality, which includes their metadata. A subclass
@@ -534,12 +534,12 @@ def _passage(hit: PassageHit, fields: Sequence[str]) -> Document:
     return document
 
 
-def _diverse(query: List[float], vectors: List[List[float]], k: int, weight: float) -> List[int]:
+def _diverse(query: list[float], vectors: list[list[float]], k: int, weight: float) -> list[int]:
     """Return the indexes of up to `k` vectors, in the order of maximal marginal relevance."""
     relevance = [_cosine(query, vector) for vector in vectors]
     gains = dict(enumerate(relevance))  # the marginal relevance of the remaining vectors
     overlap = [-math.inf] * len(vectors)  # the greatest similarity to a chosen vector
-    chosen: List[int] = []
+    chosen: list[int] = []
     while gains and len(chosen) < k:
         best = max(gains, key=gains.__getitem__)
         chosen.append(best)
@@ -550,6 +550,6 @@ def _diverse(query: List[float], vectors: List[List[float]], k: int, weight: flo
     return chosen
 
 
-def _cosine(a: List[float], b: List[float]) -> float:
+def _cosine(a: list[float], b: list[float]) -> float:
     lengths = math.hypot(*a) * math.hypot(*b)
     return math.fsum(map(mul, a, b)) / lengths if lengths else 0.0

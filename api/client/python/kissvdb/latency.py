@@ -6,7 +6,7 @@ and most queuing delay. The Go and JavaScript clients follow the same rules.
 
 from __future__ import annotations
 
-from typing import Iterable, List
+from collections.abc import Iterable
 
 PINGS_PER_ROUND = 3
 PINGS_KEPT = 12
@@ -24,7 +24,7 @@ class Distance:
         self.median = UNANSWERED  #: the median of the answered pings
         self.ping_at = 0.0  #: when the next round is due
         self.probe_took = 0.0  #: duration of the last successful probe
-        self._pings: List[float] = []
+        self._pings: list[float] = []
 
     def note_ping(self, took: float) -> None:
         """Record the duration of a ping."""

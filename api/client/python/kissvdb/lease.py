@@ -7,7 +7,7 @@ import os
 import socket
 import time
 from dataclasses import replace
-from typing import Any, Optional, Protocol
+from typing import Any, Protocol
 
 from .call import Call, log
 from .core import Core
@@ -31,7 +31,7 @@ class Lease:
     def __init__(self, core: Core, options: Options, name: str, ttl: float) -> None:
         self._core, self._options, self._name, self._ttl = core, options, name, ttl
         self.id, self.revision, self.token = "", 0, 0
-        self.refusal: Optional[Error] = None  #: a permanent error, which a new lease would get too
+        self.refusal: Error | None = None  #: a permanent error, which a new lease would get too
         self._renewed = 0.0  # when the last successful write was sent
         self._over = False
         self._ended = core.signal()  # set when the lease ends
@@ -103,7 +103,7 @@ class Lease:
         if first or time.monotonic() >= deadline:
             return first and self.remaining() > 0
 
-        def changed(_: Watch, state: Optional[View]) -> None:
+        def changed(_: Watch, state: View | None) -> None:
             nonlocal first
             if state and self.key not in state.items:
                 self._end()
@@ -142,5 +142,4 @@ class Holder(Protocol):
     """A lock of the blocking client or the asyncio client."""
 
     @property
-    def lease(self) -> Lease:
-        ...
+    def lease(self) -> Lease: ...

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from typing import Any, AsyncGenerator, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping
+from typing import Any, TypeVar
 
 from .call import STALE_WAIT_MS, response_error
 from .core import Core
@@ -21,7 +22,7 @@ T = TypeVar("T")
 MAX_LAG = 1.0
 
 
-def live(core: Core, options: Options, sql: str, params: Params) -> AsyncGenerator[Live, None]:
+def live(core: Core, options: Options, sql: str, params: Params) -> AsyncGenerator[Live]:
     """Yield the rows of a statement whenever they have changed."""
     cursor = LiveCursor(options, [(sql, params)], lambda offset, results: Live(offset, results[0]))
     return subscribe(core, options, cursor)
@@ -29,7 +30,7 @@ def live(core: Core, options: Options, sql: str, params: Params) -> AsyncGenerat
 
 def live_all(
     core: Core, options: Options, statements: Iterable[Query]
-) -> AsyncGenerator[LiveResults, None]:
+) -> AsyncGenerator[LiveResults]:
     """Yield the rows of all statements whenever any have changed."""
     if isinstance(statements, str):
         raise TypeError("statements must be a list, such as [(sql, params)]")
@@ -40,14 +41,14 @@ class LiveCursor(Feed[T]):
     """The results of live queries, across reconnects. `item` wraps them with their offset."""
 
     def __init__(
-        self, options: Options, statements: Iterable[Query], item: Callable[[int, List[Rows]], T]
+        self, options: Options, statements: Iterable[Query], item: Callable[[int, list[Rows]], T]
     ) -> None:
         self.at: int = 0
         self._options, self._item = options, item
         self._body = encode({"statements": [_statement(s) for s in statements], "rows": "arrays"})
         self._cluster = ""  # the cluster that `at` belongs to
         self._headers: Mapping[str, str] = {}  # the response headers of the current connection
-        self._results: List[Dict[str, Any]] = []  # the latest result of each statement
+        self._results: list[dict[str, Any]] = []  # the latest result of each statement
         # Estimates how long the next result has been waiting. It grows while the loop's body runs,
         # and shrinks while the loop waits.
         self._lag = 0.0
@@ -71,7 +72,7 @@ class LiveCursor(Feed[T]):
         self._headers = headers
         self._lag = 0.0
 
-    def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[T]:
+    def advance(self, kind: str, id: int | None, data: dict[str, Any]) -> T | None:
         if kind == "error":
             status = {"unauthorized": 401, "forbidden": 403}.get(data.get("error", ""), 400)
             raise response_error(status, self._headers, encode(data))
@@ -96,7 +97,7 @@ class LiveCursor(Feed[T]):
         return self._since - since
 
 
-def _statement(query: Query) -> Dict[str, Any]:
+def _statement(query: Query) -> dict[str, Any]:
     if isinstance(query, str):
         return statement(query, ())
     if not isinstance(query, (tuple, list)) or len(query) != 2:

@@ -8,24 +8,12 @@ import re
 import sys
 from array import array
 from base64 import b64decode, b64encode
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from itertools import chain
-from typing import (
-    Any,
-    Dict,
-    Iterable,
-    Iterator,
-    List,
-    Mapping,
-    NamedTuple,
-    Optional,
-    Sequence,
-    Tuple,
-    Union,
-    cast,
-)
+from typing import Any, NamedTuple, cast
 from uuid import UUID, uuid4
 
 from .arguments import Integer, Name, Number, Vector, narrows_fields
@@ -39,7 +27,7 @@ PARSE_SIZE = 1 << 13
 Filter = Mapping[str, Any]
 """Selects documents or vectors: {"city": "Lima", "age": {"$gte": 18}}. See docs/DOCUMENTS.md."""
 
-Params = Union[Iterable[Any], Mapping[str, Any]]
+Params = Iterable[Any] | Mapping[str, Any]
 """The parameters of an SQL statement: a sequence for ?, a mapping for :name.
 
 Values are None, bool, int, float, str and bytes. A date, time or datetime is sent as the text
@@ -47,13 +35,13 @@ that SQLite's date functions read, a Decimal or UUID as its text. In a CALL, a l
 bound as JSON text, for json_each. It cannot contain bytes.
 """
 
-Query = Union[str, Tuple[str, Params], Sequence[Params]]
+Query = str | tuple[str, Params] | Sequence[Params]
 """A read-only SQL statement: its text, or its text and its parameters."""
 
-TTL = Union[Number, timedelta]
+TTL = Number | timedelta
 """A time to live, or another duration: seconds, or a timedelta."""
 
-Sort = Union[str, Sequence[str]]
+Sort = str | Sequence[str]
 """A field or a sequence of fields. A leading minus sorts in descending order."""
 
 
@@ -64,15 +52,15 @@ class Item:
     key: str
     value: Any
     revision: int  #: 1 after the first write of the key; it never repeats
-    expires: Optional[datetime] = None  #: the expiry time, or None if it does not expire
+    expires: datetime | None = None  #: the expiry time, or None if it does not expire
 
 
 @dataclass(frozen=True)
 class _PutArguments:
     key: Name
     value: Any
-    ttl: Optional[TTL] = None
-    if_revision: Optional[Integer] = None
+    ttl: TTL | None = None
+    if_revision: Integer | None = None
     keep_ttl: bool = False
 
 
@@ -81,8 +69,8 @@ class Put(_PutArguments):
     """A write of a key, for `put_many`. As with `Point`, the attributes have narrower types."""
 
     key: str
-    ttl: Union[float, timedelta, None] = None
-    if_revision: Optional[int] = None
+    ttl: float | timedelta | None = None
+    if_revision: int | None = None
 
 
 @dataclass(frozen=True)
@@ -92,7 +80,7 @@ class Document:
     id: str
     doc: Any  #: None in the result of a write if the token may not read the document
     revision: int
-    expires: Optional[datetime] = None  #: the expiry time, or None if it does not expire
+    expires: datetime | None = None  #: the expiry time, or None if it does not expire
 
 
 @dataclass(frozen=True)
@@ -100,8 +88,8 @@ class _PointArguments:
     id: Name
     vector: Vector
     meta: Any = None
-    ttl: Optional[TTL] = None  #: the time to live to set when the point is written
-    expires: Optional[datetime] = None  #: the expiry time of a point that was read, if any
+    ttl: TTL | None = None  #: the time to live to set when the point is written
+    expires: datetime | None = None  #: the expiry time of a point that was read, if any
 
 
 @narrows_fields
@@ -113,8 +101,8 @@ class Point(_PointArguments):
     """
 
     id: str
-    vector: List[float]
-    ttl: Union[float, timedelta, None] = None
+    vector: list[float]
+    ttl: float | timedelta | None = None
 
 
 @dataclass(frozen=True)
@@ -125,11 +113,11 @@ class Hit:
     score: float
     meta: Any  #: None unless the search is `with_meta`
     #: None unless the search is `with_vector`. Any stands for None, so callers need no check.
-    vector: Union[List[float], Any] = None
+    vector: list[float] | Any = None
     #: The scores in the two rankings of a search with `text`. A score is None if its ranking lacks
     #: the hit. Nodes of version 0.4 report neither.
-    vector_score: Optional[float] = field(default=None, compare=False)
-    text_score: Optional[float] = field(default=None, compare=False)
+    vector_score: float | None = field(default=None, compare=False)
+    text_score: float | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -145,10 +133,10 @@ class Collection:
     memory: int = 0  #: approximate bytes of memory used on this node
 
 
-class Rows(List[Dict[str, Any]]):
+class Rows(list[dict[str, Any]]):
     """The rows of a query, as dicts by column name. If columns share a name, the last wins."""
 
-    def __init__(self, rows: Iterable[Dict[str, Any]] = (), columns: Iterable[str] = ()) -> None:
+    def __init__(self, rows: Iterable[dict[str, Any]] = (), columns: Iterable[str] = ()) -> None:
         super().__init__(rows)
         self.columns = list(columns)
 
@@ -164,7 +152,7 @@ class LiveResults(NamedTuple):
     """The results of several live queries at one offset."""
 
     offset: int
-    results: List[Rows]  #: the rows of each statement
+    results: list[Rows]  #: the rows of each statement
 
 
 @dataclass(frozen=True)
@@ -189,8 +177,8 @@ class Member:
     applied_offset: int = 0
     lag: int = 0  #: offsets behind the leader
     version: str = ""
-    warnings: List[Dict[str, str]] = field(default_factory=list)  #: conditions that need attention
-    memory_parts: Dict[str, int] = field(default_factory=dict)  #: bytes used for each purpose
+    warnings: list[dict[str, str]] = field(default_factory=list)  #: conditions that need attention
+    memory_parts: dict[str, int] = field(default_factory=dict)  #: bytes used for each purpose
 
 
 @dataclass(frozen=True)
@@ -199,9 +187,9 @@ class Cluster:
 
     id: str
     node: str  #: id of the node that responded
-    leader: Optional[str]  #: the leader's member id, or None if unknown
+    leader: str | None  #: the leader's member id, or None if unknown
     term: int
-    members: List[Member]
+    members: list[Member]
 
 
 @dataclass(frozen=True)
@@ -215,9 +203,9 @@ class Event:
 
     type: str
     offset: int  #: position in the stream; pass it as `after` to resume
-    data: Dict[str, Any]
-    time: Optional[datetime] = None  #: the time of the change, by the store's clock
-    tx: Optional[Tuple[int, int]] = None  #: first and last offset of its transaction
+    data: dict[str, Any]
+    time: datetime | None = None  #: the time of the change, by the store's clock
+    tx: tuple[int, int] | None = None  #: first and last offset of its transaction
     #: The id of the cluster that `offset` belongs to. Pass it as `cluster` to resume.
     cluster: str = field(default="", compare=False)
 
@@ -248,17 +236,17 @@ class View:
 
     offset: int
     #: The latest event of each key and document. They are ordered if `sort` or `limit` is set.
-    items: Dict[str, Event]
-    vectors: Dict[Tuple[str, str], Event]  #: the latest event of each (collection, id)
+    items: dict[str, Event]
+    vectors: dict[tuple[str, str], Event]  #: the latest event of each (collection, id)
     change: Event  #: the latest change; of type snapshot after a reload
-    changes: List[Event] = field(default_factory=list)  #: all changes since the previous iteration
+    changes: list[Event] = field(default_factory=list)  #: all changes since the previous iteration
 
 
-class _StoreTime(Dict[str, int]):
+class _StoreTime(dict[str, int]):
     """The type that `store_time` returns, which tells it from user data with a "$now" key."""
 
 
-def store_time(offset: TTL = 0) -> Dict[str, int]:
+def store_time(offset: TTL = 0) -> dict[str, int]:
     """Stand for the store's time in Unix milliseconds, plus an offset, in `update_matching`.
 
     Anywhere else, and within `literal`, the call raises InvalidRequest.
@@ -281,7 +269,7 @@ def _has_store_time(value: Any) -> bool:
     return isinstance(value, (list, tuple)) and any(map(_has_store_time, value))
 
 
-def literal(value: Any) -> Dict[str, Any]:
+def literal(value: Any) -> dict[str, Any]:
     """Protect a value in the `set` of `update_matching`, so that a "$now" in it stays as it is."""
     return {"$literal": value}
 
@@ -296,7 +284,7 @@ def from_numpy(value: Any) -> Any:
 
 def encode(value: Any) -> bytes:
     """Return a value as JSON, in which a Decimal is a number with all its digits."""
-    decimals: Dict[str, str] = {}  # maps each placeholder to the digits that replace it
+    decimals: dict[str, str] = {}  # maps each placeholder to the digits that replace it
 
     def default(other: Any) -> Any:
         plain = from_numpy(other)
@@ -325,33 +313,33 @@ def _decimal(value: Decimal) -> str:
     return str(value)
 
 
-def exact_fraction(text: str) -> Union[float, Decimal]:
+def exact_fraction(text: str) -> float | Decimal:
     """Parse a JSON number as a float, or as a Decimal if it exceeds a float's limits."""
     too_long = re.search(r"[1-9]\d{16,}[1-9]", text.replace(".", ""))
     return Decimal(text) if too_long or math.isinf(float(text)) else float(text)
 
 
-def omit_none(**members: Any) -> Dict[str, Any]:
+def omit_none(**members: Any) -> dict[str, Any]:
     """Return the members that are not None."""
     return {name: value for name, value in members.items() if value is not None}
 
 
 def seconds(duration: TTL) -> float:
-    plain: Union[float, timedelta] = from_numpy(duration)
+    plain: float | timedelta = from_numpy(duration)
     return plain.total_seconds() if isinstance(plain, timedelta) else plain
 
 
-def milliseconds(ttl: Optional[TTL]) -> Optional[int]:
+def milliseconds(ttl: TTL | None) -> int | None:
     return None if ttl is None else max(round(seconds(ttl) * 1000), 0)
 
 
-def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
+def from_unix_ms(ms: int | None) -> datetime | None:
     if ms is None:
         return None
     try:
-        return datetime(1970, 1, 1, tzinfo=timezone.utc) + timedelta(milliseconds=ms)
+        return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(milliseconds=ms)
     except OverflowError:
-        return datetime.max.replace(tzinfo=timezone.utc)
+        return datetime.max.replace(tzinfo=UTC)
 
 
 def encode_vector(vector: Iterable[Any]) -> str:
@@ -373,36 +361,34 @@ def _is_numpy_floats(value: Any) -> bool:
 
 
 def put_options(
-    ttl: Optional[TTL], if_revision: Optional[Integer] = None, keep_ttl: bool = False
-) -> Dict[str, Any]:
+    ttl: TTL | None, if_revision: Integer | None = None, keep_ttl: bool = False
+) -> dict[str, Any]:
     return omit_none(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
 
 
-def update_members(filter: Filter, **changes: Any) -> Dict[str, Any]:
+def update_members(filter: Filter, **changes: Any) -> dict[str, Any]:
     """Return the members of an update by filter, without the changes that are None."""
     return dict(allow_store_time({"filter": filter, **omit_none(**changes)}))
 
 
-def put_operation(p: Put) -> Dict[str, Any]:
+def put_operation(p: Put) -> dict[str, Any]:
     options = put_options(p.ttl, p.if_revision, p.keep_ttl)
     return {"key": as_name(p.key), "value": p.value, **options}
 
 
-def point(p: Point) -> Dict[str, Any]:
+def point(p: Point) -> dict[str, Any]:
     vector = encode_vector(p.vector)
     return omit_none(id=as_name(p.id), vector_b64=vector, meta=p.meta, ttl_ms=milliseconds(p.ttl))
 
 
-def point_update(
-    id: Name, vector: Optional[Vector], meta: Any, meta_patch: Any
-) -> Dict[str, Any]:
+def point_update(id: Name, vector: Vector | None, meta: Any, meta_patch: Any) -> dict[str, Any]:
     members = omit_none(id=as_name(id), meta_patch=meta_patch)
     if vector is not None:
         members["vector_b64"] = encode_vector(vector)
     return members if meta is ... else {**members, "meta": meta}
 
 
-def statement(sql: str, params: Params, expect_rows: Optional[Integer] = None) -> Dict[str, Any]:
+def statement(sql: str, params: Params, expect_rows: Integer | None = None) -> dict[str, Any]:
     if isinstance(params, (str, bytes)):
         raise TypeError("params must be a sequence or a mapping, such as [value]")
     values: Params
@@ -441,7 +427,7 @@ def _in_array(value: Any) -> Any:
     return param(value)
 
 
-def read_blob(data: Dict[str, Any]) -> Any:
+def read_blob(data: dict[str, Any]) -> Any:
     """Decode an object of an SQL response if it is a blob. The rows must be arrays."""
     return b64decode(data["blob"]) if "blob" in data else data
 
@@ -455,16 +441,16 @@ def split_lines(lines: bytes, size: int) -> Iterator[bytes]:
         start = end
 
 
-def parse_lines(lines: bytes, decoder: json.JSONDecoder) -> List[Any]:
+def parse_lines(lines: bytes, decoder: json.JSONDecoder) -> list[Any]:
     """Parse lines of JSON as the elements of arrays, which is faster than one by one."""
-    values: List[Any] = []
+    values: list[Any] = []
     for part in split_lines(lines, PARSE_SIZE):
         elements = part.rstrip().replace(b"\n", b",")
         values += decoder.decode(f"[{elements.decode()}]")
     return values
 
 
-def read_lines(lines: bytes) -> List[Any]:
+def read_lines(lines: bytes) -> list[Any]:
     """Decode lines that hold one JSON value each."""
     values = parse_lines(lines, json.JSONDecoder())
     if len(values) != lines.count(b"\n"):
@@ -472,43 +458,43 @@ def read_lines(lines: bytes) -> List[Any]:
     return values
 
 
-def read_dicts(columns: Sequence[str], rows: List[List[Any]]) -> List[Dict[str, Any]]:
+def read_dicts(columns: Sequence[str], rows: list[list[Any]]) -> list[dict[str, Any]]:
     """Decode rows that are arrays into dicts by column name."""
     if dict in set(map(type, chain.from_iterable(rows))):  # Unlike the next loop, this runs in C.
         rows = [[read_blob(v) if isinstance(v, dict) else v for v in row] for row in rows]
     return [dict(zip(columns, row)) for row in rows]
 
 
-def read_item(data: Dict[str, Any], value: Any = None) -> Item:
+def read_item(data: dict[str, Any], value: Any = None) -> Item:
     expires = from_unix_ms(data["expires_at_ms"])
     return Item(data["key"], data.get("value", value), data["revision"], expires)
 
 
-def read_error(result: Dict[str, Any]) -> Optional[Error]:
+def read_error(result: dict[str, Any]) -> Error | None:
     """Return the error of one operation of a batch, or None if it succeeded."""
     error = result.get("error")
     return new_error(error["error"], error["message"]) if error else None
 
 
-def read_document(data: Dict[str, Any]) -> Document:
+def read_document(data: dict[str, Any]) -> Document:
     expires = from_unix_ms(data.get("expires_at_ms"))
     return Document(data["id"], data.get("doc"), data["revision"], expires)
 
 
-def read_documents(data: Dict[str, Any]) -> List[Document]:
+def read_documents(data: dict[str, Any]) -> list[Document]:
     return [read_document(document) for document in data["documents"]]
 
 
-def read_point(data: Dict[str, Any]) -> Point:
+def read_point(data: dict[str, Any]) -> Point:
     expires = from_unix_ms(data.get("expires_at_ms"))
     return Point(data["id"], data.get("vector", []), data["meta"], expires=expires)
 
 
-def read_hits(data: Dict[str, Any]) -> List[Hit]:
+def read_hits(data: dict[str, Any]) -> list[Hit]:
     return [_read_hit(hit) for hit in data["hits"]]
 
 
-def _read_hit(data: Dict[str, Any]) -> Hit:
+def _read_hit(data: dict[str, Any]) -> Hit:
     # The constructor of a frozen class would take longer than the parsing of the response.
     hit = object.__new__(Hit)
     vars(hit).update(
@@ -522,7 +508,7 @@ def _read_hit(data: Dict[str, Any]) -> Hit:
     return hit
 
 
-def read_collection(data: Dict[str, Any]) -> Collection:
+def read_collection(data: dict[str, Any]) -> Collection:
     """Decode a collection from a describe or list response, whose field names differ."""
     return Collection(
         name=data["collection"],
@@ -535,17 +521,17 @@ def read_collection(data: Dict[str, Any]) -> Collection:
     )
 
 
-def read_rows(data: Dict[str, Any]) -> Rows:
+def read_rows(data: dict[str, Any]) -> Rows:
     """Decode the rows of a result, which are arrays if it lists its columns."""
     columns, rows = data.get("columns"), data.get("rows", [])
     return Rows(read_dicts(columns, rows) if columns else rows, columns or [])
 
 
-def read_result(data: Dict[str, Any]) -> Result:
+def read_result(data: dict[str, Any]) -> Result:
     return Result(data["rows_affected"], data["last_insert_id"], read_rows(data))
 
 
-def read_cluster(data: Dict[str, Any]) -> Cluster:
+def read_cluster(data: dict[str, Any]) -> Cluster:
     names = Member.__dataclass_fields__
     members = [
         Member(**{name: m[name] for name in names if m.get(name) is not None})

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from enum import Enum, IntEnum, auto
-from typing import Any, Dict, Iterable, List, Mapping, Optional, Set, Tuple
+from typing import Any
 from urllib.parse import urlsplit
 
 from .latency import UNANSWERED, Distance, near_limit
@@ -96,7 +97,7 @@ class Nodes(ForkSafe):
         self.given = self._all[0] if len(self._all) == 1 else None
         self._all_stale = False
 
-    def pick(self, to: Destination, failures: int = 0) -> Tuple[Endpoint, bool]:
+    def pick(self, to: Destination, failures: int = 0) -> tuple[Endpoint, bool]:
         """Return the endpoint to try after `failures` failures, and whether it is healthy.
 
         Among the endpoints with the best rank, the result is one that suits the destination `to`,
@@ -127,7 +128,7 @@ class Nodes(ForkSafe):
         with self._lock:
             return any(not e.down for e in self._all)
 
-    def has_other_than(self, endpoints: Set[Endpoint]) -> bool:
+    def has_other_than(self, endpoints: set[Endpoint]) -> bool:
         """Report whether there is a verified endpoint apart from the given ones."""
         with self._lock:
             return any(e.verified and e not in endpoints for e in self._all)
@@ -157,7 +158,7 @@ class Nodes(ForkSafe):
         """Report whether a member has reported the membership."""
         return bool(self._cluster)
 
-    def start_rounds(self, now: float, lease: float) -> List[Endpoint]:
+    def start_rounds(self, now: float, lease: float) -> list[Endpoint]:
         """Return the healthy endpoints that the caller must ping within `lease` seconds.
 
         If there is only one endpoint, its latency does not matter and is not measured.
@@ -209,13 +210,13 @@ class Nodes(ForkSafe):
             if e.member == self._leader:
                 self._leader = ""
 
-    def unverified(self) -> List[Endpoint]:
+    def unverified(self) -> list[Endpoint]:
         """Return the endpoints to probe: those that are down or have never responded."""
         with self._lock:
             unknown = [e for e in self._all if e.down or not e.member]
             return [e for e in unknown if e.configured or not self._redundant(e)]
 
-    def others(self, excluded: Endpoint) -> List[Endpoint]:
+    def others(self, excluded: Endpoint) -> list[Endpoint]:
         """Return all endpoints other than `excluded`, with the most promising first."""
         with self._lock:
             return sorted((e for e in self._all if e is not excluded), key=Endpoint.rank)
@@ -227,7 +228,7 @@ class Nodes(ForkSafe):
         The view of a node that is stale or has not joined a cluster can only add URLs, because it
         may be incomplete.
         """
-        members: Dict[str, Set[str]] = {}
+        members: dict[str, set[str]] = {}
         for m in view["members"]:  # a member that is down may have no URLs
             urls = [m.get("url"), *(m.get("urls") or [])]
             members[m["id"]] = {url.rstrip("/") for url in urls if url}
@@ -261,7 +262,7 @@ def is_stale(headers: Mapping[str, str]) -> bool:
     return "kiss-stale" in headers
 
 
-def nearest(endpoints: List[Endpoint]) -> List[Endpoint]:
+def nearest(endpoints: list[Endpoint]) -> list[Endpoint]:
     """Return the near endpoints, or the configured endpoints if nothing is measured yet."""
     limit = near_limit(e.distance for e in endpoints)
     if limit == UNANSWERED:
@@ -269,6 +270,6 @@ def nearest(endpoints: List[Endpoint]) -> List[Endpoint]:
     return [e for e in endpoints if e.distance.latency <= limit]
 
 
-def has_url(addresses: Optional[Set[str]], url: str) -> bool:
+def has_url(addresses: set[str] | None, url: str) -> bool:
     """Report whether a member may still be at `url`. A member that is down may report no URLs."""
     return addresses is not None and (not addresses or url in addresses)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Optional
 
 from .combiner import MAX_READS, MAX_WRITES, Combiner
 from .credential import APIKey, OnRefused, User, try_current
@@ -44,13 +43,13 @@ class Options:
     min_offset: int = 0
     page_size: int = 100
     key: str = ""
-    only: Optional[Endpoint] = None
+    only: Endpoint | None = None
     combine: bool = True
     drafts: bool = True
     in_transaction: bool = False
     statement_timeout: float = 0  #: the limit in seconds, or 0 for the nodes' usual limits
-    on_refused: Optional[OnRefused] = None
-    kept_user: Optional[User] = None  #: the user that `keep_user` has chosen
+    on_refused: OnRefused | None = None
+    kept_user: User | None = None  #: the user that `keep_user` has chosen
     # Calls share requests only if they use the same Options: `replace` creates new combiners.
     reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
     writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import os
-import sys
 import threading
-from typing import Callable
+from collections.abc import Callable
 from weakref import WeakSet
 
 
@@ -15,8 +14,6 @@ class CannotStart(RuntimeError):
 
 def start_thread(target: Callable[[], object]) -> None:
     """Run a function in a daemon thread, or raise CannotStart."""
-    if sys.is_finalizing():  # Before Python 3.12, Thread.start would wait forever.
-        raise CannotStart("cannot start a thread while the interpreter exits")
     try:
         threading.Thread(target=target, name="kissvdb", daemon=True).start()
     except RuntimeError as error:

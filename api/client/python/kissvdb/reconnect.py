@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import time
 from dataclasses import replace
-from typing import List, Optional, Tuple, Union
 
 from .call import FOREVER, MAX_BACKOFF, Call, doubling
 from .core import Core
@@ -42,14 +41,14 @@ class StreamCall(Call):
         self._stale = False  # whether the node was stale when it accepted the last attempt
         self._pauses = 0  # the number of consecutive pauses
         # The endpoints that are left to try during a search for a node with live queries.
-        self._candidates: Optional[List[Endpoint]] = None
+        self._candidates: list[Endpoint] | None = None
         self._unsupported_since = FOREVER  # when a search first failed since the last connection
         self._timeout = options.timeout
         if request.path == LIVE_PATH:
             # Until a node has accepted a live query, it is retried only as long as any other query.
             self.deadline = self._open_by
 
-    async def credential(self) -> Optional[str]:
+    async def credential(self) -> str | None:
         """Return the credential for the next attempt, or pause and return None if there is none.
 
         An error of the token function never ends a stream that has been open. Before that, only
@@ -69,7 +68,7 @@ class StreamCall(Call):
         await self._pause()
         return None
 
-    def pick(self, to: Destination) -> Tuple[Endpoint, bool]:
+    def pick(self, to: Destination) -> tuple[Endpoint, bool]:
         self._picked_at, self._stale = time.monotonic(), False
         if self._candidates:
             return self._candidates.pop(0), False
@@ -87,7 +86,7 @@ class StreamCall(Call):
             self.attempts = 0  # Nothing has failed, so keep preferring near nodes.
 
     async def recover(
-        self, e: Endpoint, healthy: bool, error: Union[Error, OSError], advanced: bool
+        self, e: Endpoint, healthy: bool, error: Error | OSError, advanced: bool
     ) -> None:
         """Wait for the next attempt after one has failed, or raise the final error.
 

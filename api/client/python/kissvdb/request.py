@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 import re
 import time
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from numbers import Integral
-from typing import Any, Awaitable, Callable, Dict, Mapping, Optional, Union
+from typing import Any
 from urllib.parse import quote
 from uuid import UUID
 
@@ -34,14 +35,14 @@ class Kind(Enum):
 class SQLCall:
     """The SQL-specific state that a request keeps across its attempts."""
 
-    busy_timeout: Optional[float] = None  #: how many seconds it waits for the write lock
+    busy_timeout: float | None = None  #: how many seconds it waits for the write lock
     after: str = ""  #: the position of the transaction's previous statement
     may_draft: bool = False
-    redo: Optional[Callable[[], Awaitable[None]]] = None  #: resends unreplicated statements
+    redo: Callable[[], Awaitable[None]] | None = None  #: resends unreplicated statements
     answer: Mapping[str, str] = field(default_factory=dict)  #: the headers of the last response
     began: float = field(default_factory=time.monotonic)
 
-    def headers(self, attempt: int) -> Dict[str, str]:
+    def headers(self, attempt: int) -> dict[str, str]:
         """Return the headers of an attempt.
 
         Only the first attempt may be answered as a draft, before replication. A retry must go
@@ -71,7 +72,7 @@ class Request:
 
     method: str
     path: str  #: the URL-escaped path
-    body: Optional[bytes] = None
+    body: bytes | None = None
     query: Mapping[str, str] = field(default_factory=dict)
     kind: Kind = Kind.READ
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -82,14 +83,14 @@ class Request:
     #: Whether an earlier call with the same idempotency key may have taken effect.
     in_doubt: bool = False
     credential: str = field(default="", repr=False)  #: the API key or token of one attempt
-    sql: Optional[SQLCall] = None
+    sql: SQLCall | None = None
     #: If set, the call may be combined with other calls. The value is the key of a read, or the
     #: transaction operation of a write without its body.
-    shares: Union[str, Mapping[str, Any], None] = None
+    shares: str | Mapping[str, Any] | None = None
 
     def for_attempt(self, query: Mapping[str, str], credential: str) -> Request:
         """Return a copy with another query and credential, in less time than `replace` takes."""
-        fields: Dict[str, Any] = {**vars(self), "query": query, "credential": credential}
+        fields: dict[str, Any] = {**vars(self), "query": query, "credential": credential}
         return Request(**fields)
 
     def target(self) -> str:
@@ -121,23 +122,23 @@ class Request:
         return wanted if extends or self.path in _RUNS_SQL else 0
 
 
-def read_request(at: str, body: Optional[bytes] = None, **query: Any) -> Request:
+def read_request(at: str, body: bytes | None = None, **query: Any) -> Request:
     """Return a read-only request. Parameters that are None are omitted."""
     return Request("GET" if body is None else "POST", at, body, query_values(query))
 
 
-def write_request(method: str, at: str, body: Optional[bytes] = None, **query: Any) -> Request:
+def write_request(method: str, at: str, body: bytes | None = None, **query: Any) -> Request:
     """Return a write request, which takes effect once."""
     return Request(method, at, body, query_values(query), Kind.WRITE)
 
 
-def get_request(at: str, key: Optional[Name]) -> Request:
+def get_request(at: str, key: Name | None) -> Request:
     """Return a request that reads an item. It may be combined if `key` is given."""
     return Request("GET", at, shares=as_name(key))
 
 
 def item_request(
-    method: str, at: str, body: Optional[bytes], query: Mapping[str, Any], **operation: Any
+    method: str, at: str, body: bytes | None, query: Mapping[str, Any], **operation: Any
 ) -> Request:
     """Return a put or delete request. If it is combined, it is sent as `operation`.
 
@@ -148,7 +149,7 @@ def item_request(
     return Request(method, at, body, query_values(query), Kind.WRITE, shares=shares)
 
 
-def query_values(query: Mapping[str, Any]) -> Dict[str, str]:
+def query_values(query: Mapping[str, Any]) -> dict[str, str]:
     return {name: as_text(value) for name, value in query.items() if value is not None}
 
 
@@ -176,7 +177,7 @@ def as_name(value: Any) -> Any:
     return as_text(value) if stands_for_text else value
 
 
-def with_names(operation: Mapping[str, Any]) -> Dict[str, Any]:
+def with_names(operation: Mapping[str, Any]) -> dict[str, Any]:
     """Return the members of an operation, with its key, id and collection as text."""
     return {k: as_name(v) if k in ("key", "id", "collection") else v for k, v in operation.items()}
 

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import suppress
-from typing import Any, AsyncGenerator, Callable, Coroutine, Dict, Protocol, Set, Tuple
+from typing import Any, Protocol
 from weakref import WeakSet
 
 Loop = asyncio.AbstractEventLoop
 
 
 class Closable(Protocol):
-    def close(self) -> None:
-        ...
+    def close(self) -> None: ...
 
 
 def call_in(loop: Loop, function: Callable[[], object]) -> None:
@@ -33,7 +33,7 @@ class Scope:
 
     def __init__(self) -> None:
         self.transports: WeakSet[Closable] = WeakSet()
-        self._jobs: Set[asyncio.Task[None]] = set()  # A loop keeps only weak references to tasks.
+        self._jobs: set[asyncio.Task[None]] = set()  # A loop keeps only weak references to tasks.
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(job)
@@ -44,7 +44,7 @@ class Scope:
         for task in self._jobs:
             task.cancel()
 
-    async def guard(self) -> AsyncGenerator[None, None]:
+    async def guard(self) -> AsyncGenerator[None]:
         """Yield once. Closing the generator ends the jobs and connections.
 
         `asyncio.run` closes generators last, after it has canceled all tasks. The guard therefore
@@ -65,7 +65,7 @@ class Scopes:
     """The scopes of a client that several event loops may use, in turn or at once."""
 
     def __init__(self) -> None:
-        self._all: Dict[Loop, Tuple[Scope, AsyncGenerator[None, None]]] = {}
+        self._all: dict[Loop, tuple[Scope, AsyncGenerator[None]]] = {}
 
     def current(self) -> Scope:
         """Return the scope of the running loop."""

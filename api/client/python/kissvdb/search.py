@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any, Dict, List, NamedTuple, Tuple
+from typing import Any, NamedTuple
 
 from .models import Document, read_document
 
@@ -29,9 +29,9 @@ class DocumentHit(Document):
 
     score: float = 0
     #: The slice bounds of the matching words in each field, if `highlight` was requested.
-    highlights: Dict[str, List[Tuple[int, int]]] = field(default_factory=dict)
+    highlights: dict[str, list[tuple[int, int]]] = field(default_factory=dict)
 
-    def fragments(self, field: str) -> List[Fragment]:
+    def fragments(self, field: str) -> list[Fragment]:
         """Split the string in a field at the boundaries of its highlights.
 
         `field` has the form of the keys of `highlights`. The result is empty if `doc` has no such
@@ -48,12 +48,12 @@ class DocumentHit(Document):
 class SearchResult:
     """One page of the matches of a search."""
 
-    hits: List[DocumentHit]  #: the hits, best first unless `sort` is given
+    hits: list[DocumentHit]  #: the hits, best first unless `sort` is given
     count: int  #: the total number of matches
-    facets: Dict[str, List[FacetValue]]  #: up to 100 values for each field, most frequent first
+    facets: dict[str, list[FacetValue]]  #: up to 100 values for each field, most frequent first
 
 
-def _string_at(value: Any, path: List[str]) -> str:
+def _string_at(value: Any, path: list[str]) -> str:
     """Return the string at a path of names and list indexes, or an empty one."""
     if not path:
         return value if isinstance(value, str) else ""
@@ -66,7 +66,7 @@ def _string_at(value: Any, path: List[str]) -> str:
     return next(filter(None, texts), "")
 
 
-def _read_hit(data: Dict[str, Any]) -> DocumentHit:
+def _read_hit(data: dict[str, Any]) -> DocumentHit:
     highlights = {
         name: [(start, end) for start, end in ranges]
         for name, ranges in data.get("highlights", {}).items()
@@ -74,7 +74,7 @@ def _read_hit(data: Dict[str, Any]) -> DocumentHit:
     return DocumentHit(**vars(read_document(data)), score=data["score"], highlights=highlights)
 
 
-def read_search_result(data: Dict[str, Any]) -> SearchResult:
+def read_search_result(data: dict[str, Any]) -> SearchResult:
     facets = {
         name: [FacetValue(v["value"], v["count"]) for v in values]
         for name, values in data.get("facets", {}).items()

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 from asyncio import CancelledError
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import Any, Awaitable, Callable, Dict, Iterator, List, Mapping, Optional
+from typing import Any
 
 from .call import Call, new_key
 from .core import Core
@@ -33,7 +34,7 @@ class Statements:
     """Sends statements, each as a transaction of its own. Blobs in their results are bytes."""
 
     def __init__(self, core: Core, options: Options, **members: str) -> None:
-        self.busy_timeout: Optional[float] = None  #: how many seconds to wait for the write lock
+        self.busy_timeout: float | None = None  #: how many seconds to wait for the write lock
         self.net = core.net
         self._core, self._options = core, options
         self._members = {"rows": "arrays", **members}  # the fields added to every statement
@@ -52,7 +53,7 @@ class Statements:
         """Return how many seconds a write waits for the lock at most."""
         return self._options.timeout if self.busy_timeout is None else self.busy_timeout
 
-    async def query(self, body: Mapping[str, Any]) -> Dict[str, Any]:
+    async def query(self, body: Mapping[str, Any]) -> dict[str, Any]:
         """Return the columns and all rows. A response that is cut off is requested again."""
         request = read_request("/v1/sql/query", encode({**body, **self._members}))
         request = replace(request, headers={"Accept": "application/x-ndjson"})
@@ -66,9 +67,9 @@ class Statements:
                 break
         raise error
 
-    async def _parse(self, lines: bytes) -> List[Any]:
+    async def _parse(self, lines: bytes) -> list[Any]:
         decoder = json.JSONDecoder(object_hook=read_blob)
-        values: List[Any] = []
+        values: list[Any] = []
         for part in split_lines(lines, PARSE_TURN):
             if values:
                 await self.net.sleep(0)
@@ -80,7 +81,7 @@ class Statements:
         request = _write_request("exec", {**body, **self._members})
         return json.loads(await self._send(request, self._options), object_hook=read_blob)
 
-    async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
+    async def begin(self, mode: str, timeout: TTL | None) -> TransactionStatements:
         """Begin a transaction. If the call is canceled, the transaction is rolled back."""
         self._options.refuse_key("a transaction")
         body = encode(omit_none(mode=mode, timeout_ms=milliseconds(timeout)))

@@ -10,9 +10,10 @@ from __future__ import annotations
 import re
 import ssl
 import weakref
+from collections.abc import Callable
 from importlib import metadata
 from types import ModuleType
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from typing import Any
 
 from sqlalchemy import __version__, exc, util
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
@@ -31,7 +32,7 @@ _PAGE_SIZE = "insertmanyvalues_page_size"
 _REGISTERS_FLOOR = not __version__.startswith("1.")
 
 # The parameters of a URL that are arguments of connect.
-_ARGUMENTS: Dict[str, Callable[[str], Any]] = {
+_ARGUMENTS: dict[str, Callable[[str], Any]] = {
     "timeout": float,
     "transaction_timeout": float,
     "busy_timeout": int,
@@ -103,7 +104,7 @@ class ExecutionContext(SQLiteExecutionContext):
         if size < wanted:
             self.execution_options = self.execution_options.union({_PAGE_SIZE: size})
 
-    def _returned_among(self, names: List[str]) -> List[int]:
+    def _returned_among(self, names: list[str]) -> list[int]:
         """Return the positions of the parameters whose columns the statement returns."""
         columns = self.compiled.effective_returning or ()
         keys = {base.key for column in columns for base in column.base_columns}
@@ -135,7 +136,7 @@ class Dialect(SQLiteDialect):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self._clients: Dict[Tuple[Any, ...], Any] = {}
+        self._clients: dict[tuple[Any, ...], Any] = {}
         # The connections at READ UNCOMMITTED, which differs from READ COMMITTED only in its name.
         self._uncommitted: weakref.WeakSet[Any] = weakref.WeakSet()
 
@@ -151,7 +152,7 @@ class Dialect(SQLiteDialect):
 
         return AsyncDialect
 
-    def create_connect_args(self, url: Any) -> Tuple[List[Any], Dict[str, Any]]:
+    def create_connect_args(self, url: Any) -> tuple[list[Any], dict[str, Any]]:
         query = dict(url.query)
         hosts = [_authority(url.host, url.port)] if url.host else []
         for others in util.to_list(query.pop("host", [])):
@@ -169,7 +170,7 @@ class Dialect(SQLiteDialect):
         options["tls"] = ssl.create_default_context(cafile=ca) if ca else None
         return [[f"{scheme}://{host}" for host in hosts]], options
 
-    def connect(self, endpoints: List[str], api_key: Any, tls: Any, **options: Any) -> Any:
+    def connect(self, endpoints: list[str], api_key: Any, tls: Any, **options: Any) -> Any:
         """Return a connection. An engine's connections share a client, which knows all nodes."""
         key = (*endpoints, api_key, tls)
         if key not in self._clients:
@@ -177,7 +178,7 @@ class Dialect(SQLiteDialect):
             weakref.finalize(self, client._core.close_pool)
         return self._connection_class(self._clients[key], **options)
 
-    def _get_server_version_info(self, connection: Any) -> Tuple[int, ...]:
+    def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()
         return tuple(map(int, version.split(".")))
 
@@ -202,7 +203,7 @@ class Dialect(SQLiteDialect):
             return connection.isolation_level is None
         return bool(connection.autocommit)
 
-    def get_isolation_level_values(self, connection: Any) -> List[str]:
+    def get_isolation_level_values(self, connection: Any) -> list[str]:
         return list(_LEVELS)
 
     def get_isolation_level(self, connection: Any) -> str:
@@ -223,10 +224,10 @@ class Dialect(SQLiteDialect):
         else:
             self._uncommitted.discard(connection)
 
-    def get_schema_names(self, connection: Any, **options: Any) -> List[str]:
+    def get_schema_names(self, connection: Any, **options: Any) -> list[str]:
         return ["main"]
 
-    def get_table_names(self, connection: Any, *args: Any, **options: Any) -> List[str]:
+    def get_table_names(self, connection: Any, *args: Any, **options: Any) -> list[str]:
         names = super().get_table_names(connection, *args, **options)
         return [name for name in names if name != RESERVED_TABLE]
 
@@ -248,5 +249,5 @@ def _parse_host(text: str) -> str:
     return _authority(match[1] or match[2], int(match[3] or 0))
 
 
-def _authority(host: str, port: Optional[int]) -> str:
+def _authority(host: str, port: int | None) -> str:
     return f"{f'[{host}]' if ':' in host else host}:{port or DEFAULT_PORT}"

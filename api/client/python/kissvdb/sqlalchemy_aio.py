@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from types import ModuleType
-from typing import Any, Callable, Coroutine, Iterator, Optional, TypeVar
+from typing import Any, TypeVar
 from weakref import WeakSet
 
 from greenlet import getcurrent
@@ -35,7 +36,7 @@ class TaskRunner(Runner):
 
     def __init__(self) -> None:
         #: The event loop of the last call. A pooled connection can outlive its loop.
-        self.loop: Optional[asyncio.AbstractEventLoop] = None
+        self.loop: asyncio.AbstractEventLoop | None = None
         self._owner: object = None  # the greenlet whose turn it is
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:

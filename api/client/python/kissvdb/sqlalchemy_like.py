@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from dataclasses import replace
-from typing import List, Optional, Tuple
 
 from .dbapi.parse import Statement, all_tokens, token_starts, unquote
 
@@ -57,7 +56,7 @@ def _calls_like(sql: str) -> bool:
     return any(sql.startswith("(", end) for end in ends)
 
 
-def _end_of_pattern(words: List[str], start: int) -> int:
+def _end_of_pattern(words: list[str], start: int) -> int:
     """Return the position of the first word after the operand that begins at `start`."""
     depth, complete = 0, False
     for at in range(start, len(words)):
@@ -77,14 +76,14 @@ def _end_of_pattern(words: List[str], start: int) -> int:
     raise _refusal("this pattern, unless it is in parentheses")
 
 
-def _escape_character(tokens: List[str]) -> str:
+def _escape_character(tokens: list[str]) -> str:
     escape = unquote(tokens[0]) if len(tokens) == 1 and tokens[0].startswith("'") else ""
     if len(escape) != 1 or escape in _RESERVED:
         raise _refusal(f"an ESCAPE that is not a literal character, or is one of {_RESERVED}")
     return escape
 
 
-def _conversion(escape: Optional[str]) -> Tuple[str, str]:
+def _conversion(escape: str | None) -> tuple[str, str]:
     """Return the SQL before and after a pattern of LIKE that converts it to a pattern of GLOB."""
     steps = _replacing(_LITERALS)
     if escape is None:
@@ -98,7 +97,7 @@ def _conversion(escape: Optional[str]) -> Tuple[str, str]:
     return "".join(before for before, _ in reversed(steps)), "".join(after for _, after in steps)
 
 
-def _replacing(pairs: List[Tuple[str, str]]) -> List[Tuple[str, str]]:
+def _replacing(pairs: list[tuple[str, str]]) -> list[tuple[str, str]]:
     return [("replace(", f", {_quote(old)}, {_quote(new)})") for old, new in pairs]
 
 

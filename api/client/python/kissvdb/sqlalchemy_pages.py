@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Collection, Sequence
 from operator import length_hint
-from typing import Any, Collection, List, Sequence
+from typing import Any
 
 from .dbapi.values import size_of
 
@@ -52,6 +53,6 @@ def _encoded_size(value: object) -> int:
     return size_of(value) * 4 // 3
 
 
-def _weight(page: List[int]) -> int:
+def _weight(page: list[int]) -> int:
     """Return the size of a page without its largest row, which must not shrink all pages."""
     return sum(page) - max(page)

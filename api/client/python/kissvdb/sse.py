@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from codecs import BOM_UTF8
-from typing import AsyncGenerator, AsyncIterable, List, Optional, Tuple
+from collections.abc import AsyncGenerator, AsyncIterable
 
-Frame = Tuple[str, Optional[int], bytes]  # type, id and data
+Frame = tuple[str, int | None, bytes]  # type, id and data
 
 
-async def frames(parts: AsyncIterable[bytes]) -> AsyncGenerator[Frame, None]:
+async def frames(parts: AsyncIterable[bytes]) -> AsyncGenerator[Frame]:
     """Yield the events that have a type and data. An incomplete last event is dropped."""
     kind, id = "", None
-    data: List[bytes] = []
+    data: list[bytes] = []
     async for line in _lines(parts):
         name, _, value = line.partition(b":")
         value = value.removeprefix(b" ")
@@ -28,9 +28,9 @@ async def frames(parts: AsyncIterable[bytes]) -> AsyncGenerator[Frame, None]:
             kind, id, data = "", None, []
 
 
-async def _lines(parts: AsyncIterable[bytes]) -> AsyncGenerator[bytes, None]:
+async def _lines(parts: AsyncIterable[bytes]) -> AsyncGenerator[bytes]:
     """Yield the lines without their terminators, which are CRLF, LF or CR."""
-    pieces: List[bytes] = []  # the pieces of the current line
+    pieces: list[bytes] = []  # the pieces of the current line
     mark: bytes = BOM_UTF8  # Only the first line may begin with a byte order mark.
     after_cr = False
     async for part in parts:

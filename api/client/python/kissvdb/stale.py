@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import logging
 import time
-from typing import Dict
 
 from .core import DROP_CONNECTION, Core
 from .credential import APIKey
@@ -45,7 +44,7 @@ class Insistence:
         self._core = core
         self._exempt = pinned or request.kind is Kind.MANAGE or request.path.startswith(ABOUT_NODE)
 
-    def headers(self, e: Endpoint) -> Dict[str, str]:
+    def headers(self, e: Endpoint) -> dict[str, str]:
         """Decide on the next attempt, which goes to `e`, and return its headers."""
         wanted = not self._exempt and self.attempts < MAX_STALE_ATTEMPTS
         self.active = wanted and self._core.nodes.may_have_current()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import time
-from typing import Any, List, Mapping, NamedTuple, Set
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 from urllib.parse import unquote
 
 from .errors import Unavailable
@@ -37,14 +38,14 @@ class Strays:
 
     def __init__(self, net: Net) -> None:
         self._net = net
-        self._all: Set[Stray] = set()
+        self._all: set[Stray] = set()
 
     def add(self, request: Request, settled: Signal) -> None:
         """Record a canceled write, given its standalone request. Reads are ignored."""
         if request.kind is Kind.WRITE:
             self._all.add(Stray(_targets(request)[0].key, settled, self._net.context()))
 
-    def before(self, request: Request) -> List[Stray]:
+    def before(self, request: Request) -> list[Stray]:
         """Return the canceled writes still in flight for keys that `request` may write."""
         if not self._all or request.kind is not Kind.WRITE:
             return []
@@ -61,7 +62,7 @@ class Strays:
                 raise Unavailable("timeout", f"an earlier write to {stray.key!r} has not ended")
 
 
-def _targets(request: Request) -> List[Target]:
+def _targets(request: Request) -> list[Target]:
     """Return the keys that `request` may write. Parsing the request covers `Client.call` too."""
     path = request.path.partition("?")[0]
     posts = request.method == "POST"

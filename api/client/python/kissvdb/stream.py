@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from typing import Any, AsyncGenerator, Dict, Iterable, List, Mapping, Optional, Union
+from collections.abc import AsyncGenerator, Iterable, Mapping
+from typing import Any
 
 from .arguments import Integer, Name
 from .call import FOREVER
@@ -14,18 +15,18 @@ from .request import Request, as_text
 from .subscription import Feed, Reopen, Stop, subscribe
 from .tokens import grants
 
-Offset = Union[int, str]  # "now" and "oldest" are offsets, too
+Offset = int | str  # "now" and "oldest" are offsets, too
 
 
 def selection(
-    types: Optional[Iterable[str]] = None,
-    key_prefix: Optional[Name] = None,
-    collection: Optional[Name] = None,
-    filter: Optional[Filter] = None,
-    tables: Optional[Iterable[str]] = None,
-    sort: Optional[Sort] = None,
-    limit: Optional[Integer] = None,
-) -> Dict[str, str]:
+    types: Iterable[str] | None = None,
+    key_prefix: Name | None = None,
+    collection: Name | None = None,
+    filter: Filter | None = None,
+    tables: Iterable[str] | None = None,
+    sort: Sort | None = None,
+    limit: Integer | None = None,
+) -> dict[str, str]:
     """Return the parameters that select events."""
     return omit_none(
         types=comma_list(types),
@@ -38,20 +39,20 @@ def selection(
     )
 
 
-def comma_list(values: Optional[Iterable[str]]) -> Optional[str]:
+def comma_list(values: Iterable[str] | None) -> str | None:
     return values if values is None or isinstance(values, str) else ",".join(values)
 
 
 async def stream(
     core: Core,
     options: Options,
-    wanted: Dict[str, str],
+    wanted: dict[str, str],
     after: Offset,
     snapshot: bool = False,
     progress: bool = False,
-    stop: Optional[Stop] = None,
+    stop: Stop | None = None,
     cluster: str = "",
-) -> AsyncGenerator[Event, None]:
+) -> AsyncGenerator[Event]:
     """Yield events, failing over from node to node, until the client is closed."""
     if after and not cluster:
         cluster = options.session.cluster
@@ -70,7 +71,7 @@ class Cursor(Feed[Event]):
     def __init__(
         self,
         options: Options,
-        wanted: Dict[str, str],
+        wanted: dict[str, str],
         after: Offset,
         snapshot: bool,
         progress: bool,
@@ -101,7 +102,7 @@ class Cursor(Feed[Event]):
         waits = self.snapshot and self._in_transaction
         return time.monotonic() + CHECK_INTERVAL if waits else FOREVER
 
-    def _resume(self, min_offset: int) -> Dict[str, str]:
+    def _resume(self, min_offset: int) -> dict[str, str]:
         """Return the parameters that resume the stream here."""
         if self.snapshot:
             resume = {"lastEventId": str(self.at)} if self.at else {}
@@ -124,7 +125,7 @@ class Cursor(Feed[Event]):
         if self._options.required_offset() < self._awaited:
             raise Reopen  # The offset belongs to another cluster, so the node must not wait for it.
 
-    def _handle_hello(self, hello: Dict[str, Any]) -> Optional[Event]:
+    def _handle_hello(self, hello: dict[str, Any]) -> Event | None:
         """Check the cluster id of a new connection, and return a gap event if it has changed.
 
         The client compares the ids itself, because older nodes ignore the header Kiss-Cluster.
@@ -152,7 +153,7 @@ class Cursor(Feed[Event]):
             return not self.at
         return self._gap_due or self.at == "oldest" or restored_from(cluster, self._cluster)
 
-    def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[Event]:
+    def advance(self, kind: str, id: int | None, data: dict[str, Any]) -> Event | None:
         loading = self.snapshot and self.at == 0
         event = self._read(kind, id, data)
         if event is None:
@@ -161,7 +162,7 @@ class Cursor(Feed[Event]):
         self._in_transaction = event.tx is not None and event.offset < event.tx[1]
         return event if self._progress or loading or event.type != "progress" else None
 
-    def _read(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[Event]:
+    def _read(self, kind: str, id: int | None, data: dict[str, Any]) -> Event | None:
         """Move the position past a frame and return its event, or None if it is to be skipped."""
         if kind == "hello":
             return self._handle_hello(data)
@@ -193,14 +194,14 @@ def restored_from(cluster: str, parent: str) -> bool:
 
 
 async def view(
-    core: Core, options: Options, wanted: Dict[str, str], stop: Optional[Stop] = None
-) -> AsyncGenerator[View, None]:
+    core: Core, options: Options, wanted: dict[str, str], stop: Stop | None = None
+) -> AsyncGenerator[View]:
     """Yield the state of the selected items, and again after each change."""
     events = stream(core, options, wanted, 0, snapshot=True, progress=True, stop=stop)
     ordered = "sort" in wanted or "limit" in wanted
-    state: Optional[View] = None
+    state: View | None = None
     loading = False
-    pending: List[Event] = []  # events of a transaction or group that is not yet complete
+    pending: list[Event] = []  # events of a transaction or group that is not yet complete
     try:
         async for event in events:
             if event.type == "snapshot":
@@ -231,7 +232,7 @@ async def view(
         await events.aclose()
 
 
-def commit(state: View, pending: List[Event], offset: int) -> bool:
+def commit(state: View, pending: list[Event], offset: int) -> bool:
     """Apply the pending events if their transaction has ended at or before `offset`."""
     if not pending:
         return False
@@ -246,7 +247,7 @@ def commit(state: View, pending: List[Event], offset: int) -> bool:
     return True
 
 
-def commit_group(state: View, group: List[Event], offset: int) -> None:
+def commit_group(state: View, group: list[Event], offset: int) -> None:
     """Apply a group of changes to a sorted view. Updates arrive in order of final position."""
     for event in group:
         state.items.pop(event.key, None)

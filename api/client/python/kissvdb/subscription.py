@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import threading
 from abc import ABC, abstractmethod
+from collections.abc import AsyncGenerator, Mapping
 from dataclasses import replace
-from typing import Any, AsyncGenerator, Dict, Generic, Mapping, Optional, TypeVar
+from typing import Any, Generic, TypeVar
 
 from .call import FOREVER
 from .core import LONG_CHECK_INTERVAL, Core, DeadlineExceeded, Watchdog
@@ -32,7 +33,7 @@ class Stop:
 
     def __init__(self) -> None:
         self.requested = False
-        self._connection: Optional[Connection] = None
+        self._connection: Connection | None = None
         self._lock = threading.Lock()
 
     def request(self) -> None:
@@ -41,7 +42,7 @@ class Stop:
             if self._connection:
                 self._connection.transport.interrupt()
 
-    def attach(self, connection: Optional[Connection]) -> None:
+    def attach(self, connection: Connection | None) -> None:
         """Set the connection that the stream reads."""
         with self._lock:
             self._connection = connection
@@ -63,7 +64,7 @@ class Feed(ABC, Generic[T]):
         """Record that a node has accepted the request."""
 
     @abstractmethod
-    def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[T]:
+    def advance(self, kind: str, id: int | None, data: dict[str, Any]) -> T | None:
         """Advance past a frame and return its item, or None if it is to be skipped."""
 
     def consumed(self) -> None:
@@ -75,8 +76,8 @@ class Feed(ABC, Generic[T]):
 
 
 async def subscribe(
-    core: Core, options: Options, feed: Feed[T], stop: Optional[Stop] = None
-) -> AsyncGenerator[T, None]:
+    core: Core, options: Options, feed: Feed[T], stop: Stop | None = None
+) -> AsyncGenerator[T]:
     """Yield the items of a feed, failing over from node to node, until the client is closed."""
     call, stop = StreamCall(core, options, feed.next_request()), stop or Stop()
     while not stop.requested and not core.closed:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 from base64 import urlsafe_b64decode
-from typing import Any, Dict, NamedTuple, Optional
+from typing import Any, NamedTuple
 
-Claims = Dict[str, Any]
+Claims = dict[str, Any]
 
 # The claims that only date or identify a token.
 _RENEWED = {
@@ -69,7 +69,7 @@ def may_replace(refused: str, fresh: str, *, writing_call: bool, unknown: bool) 
     return True
 
 
-def _user(claims: Optional[Claims]) -> object:
+def _user(claims: Claims | None) -> object:
     """Return a value that is equal for the credentials of one user."""
     if claims is None:
         return None  # All API keys count as one user.
@@ -79,20 +79,20 @@ def _user(claims: Optional[Claims]) -> object:
     return claims.get("iss"), claims.get("sub"), sql.get("set"), sql.get("params"), rules
 
 
-def _permissions(claims: Optional[Claims]) -> object:
+def _permissions(claims: Claims | None) -> object:
     return [(claims or {}).get(name) for name in ("read", "write", "rules")]
 
 
-def _sql(claims: Optional[Claims]) -> Optional[Claims]:
+def _sql(claims: Claims | None) -> Claims | None:
     sql = (claims or {}).get("sql")
     return sql if isinstance(sql, dict) else None
 
 
-def _claims(credential: str) -> Optional[Claims]:
+def _claims(credential: str) -> Claims | None:
     return _decode(credential, 1)
 
 
-def _decode(credential: str, index: int) -> Optional[Claims]:
+def _decode(credential: str, index: int) -> Claims | None:
     """Return the object in a part of a token, or None for an API key."""
     parts = credential.split(".")
     if len(parts) != 3:

@@ -3,18 +3,8 @@
 from __future__ import annotations
 
 import json
-from typing import (
-    Any,
-    Callable,
-    Dict,
-    Generic,
-    Iterable,
-    List,
-    Mapping,
-    Optional,
-    Sequence,
-    TypeVar,
-)
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Generic, TypeVar
 
 from .arguments import Integer, Name, Vector
 from .call import Call
@@ -61,17 +51,17 @@ class Transaction:
     """Operations of all kinds that are applied atomically. See `Client.transaction`."""
 
     def __init__(self) -> None:
-        self.operations: List[Dict[str, Any]] = []
-        self._readers: List[Callable[[Dict[str, Any]], None]] = []
-        self._acks: Dict[int, Claim] = {}  # maps the index of each ack operation to its claim
+        self.operations: list[dict[str, Any]] = []
+        self._readers: list[Callable[[dict[str, Any]], None]] = []
+        self._acks: dict[int, Claim] = {}  # maps the index of each ack operation to its claim
 
-    def _add(self, op: str, read: Callable[[Dict[str, Any]], T], **members: Any) -> Outcome[T]:
+    def _add(self, op: str, read: Callable[[dict[str, Any]], T], **members: Any) -> Outcome[T]:
         outcome: Outcome[T] = Outcome()
         self.operations.append({"op": op, **with_names(members)})
         self._readers.append(lambda result: setattr(outcome, "value", read(result)))
         return outcome
 
-    def committed(self, results: List[Dict[str, Any]]) -> None:
+    def committed(self, results: list[dict[str, Any]]) -> None:
         """Set the values of all outcomes."""
         for read, result in zip(self._readers, results):
             read(result)
@@ -81,8 +71,8 @@ class Transaction:
         key: Name,
         value: Any,
         *,
-        ttl: Optional[TTL] = None,
-        if_revision: Optional[Integer] = None,
+        ttl: TTL | None = None,
+        if_revision: Integer | None = None,
         keep_ttl: bool = False,
     ) -> Outcome[Item]:
         """Write a key."""
@@ -96,19 +86,19 @@ class Transaction:
         key: Name,
         by: Integer = 1,
         *,
-        min: Optional[Integer] = None,
-        max: Optional[Integer] = None,
-        ttl: Optional[TTL] = None,
+        min: Integer | None = None,
+        max: Integer | None = None,
+        ttl: TTL | None = None,
     ) -> Outcome[Item]:
         """Add to a counter, as `Client.add` does."""
         options = omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))
         return self._add("state.add", read_item, key=key, by=by, **options)
 
-    def touch(self, key: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Outcome[Item]:
+    def touch(self, key: Name, ttl: TTL, *, if_revision: Integer | None = None) -> Outcome[Item]:
         """Set the expiry of a key, as `Client.touch` does."""
         return self._add("state.touch", read_item, key=key, **put_options(ttl, if_revision))
 
-    def delete(self, key: Name, *, if_revision: Optional[Integer] = None) -> Outcome[bool]:
+    def delete(self, key: Name, *, if_revision: Integer | None = None) -> Outcome[bool]:
         """Remove a key. The outcome is whether it existed."""
         return self._add("state.delete", _deleted, key=key, **omit_none(if_revision=if_revision))
 
@@ -122,8 +112,8 @@ class Transaction:
         id: Name,
         doc: Any,
         *,
-        ttl: Optional[TTL] = None,
-        if_revision: Optional[Integer] = None,
+        ttl: TTL | None = None,
+        if_revision: Integer | None = None,
         keep_ttl: bool = False,
     ) -> Outcome[Document]:
         """Write a document."""
@@ -131,7 +121,7 @@ class Transaction:
         return self._add("doc.put", read_document, collection=collection, id=id, doc=doc, **options)
 
     def insert_document(
-        self, collection: Name, doc: Any, *, ttl: Optional[TTL] = None
+        self, collection: Name, doc: Any, *, ttl: TTL | None = None
     ) -> Outcome[Document]:
         """Create a document under a new id."""
         options = put_options(ttl)
@@ -142,14 +132,14 @@ class Transaction:
         collection: Name,
         filter: Filter,
         *,
-        set: Optional[Mapping[str, Any]] = None,
-        unset: Optional[Sequence[str]] = None,
-        add: Optional[Mapping[str, Any]] = None,
-        sort: Optional[Sort] = None,
+        set: Mapping[str, Any] | None = None,
+        unset: Sequence[str] | None = None,
+        add: Mapping[str, Any] | None = None,
+        sort: Sort | None = None,
         limit: Integer = 1,
         upsert: bool = False,
-        expect_documents: Optional[Integer] = None,
-    ) -> Outcome[List[Document]]:
+        expect_documents: Integer | None = None,
+    ) -> Outcome[list[Document]]:
         """Change the first documents that match, as `Documents.update_matching` does."""
         members = update_members(
             filter,
@@ -164,7 +154,7 @@ class Transaction:
         return self._add("doc.update", read_documents, collection=collection, **members)
 
     def patch_document(
-        self, collection: Name, id: Name, patch: Any, *, if_revision: Optional[Integer] = None
+        self, collection: Name, id: Name, patch: Any, *, if_revision: Integer | None = None
     ) -> Outcome[Document]:
         """Apply a JSON merge patch to a document, as `Documents.patch` does."""
         options = omit_none(if_revision=if_revision)
@@ -173,7 +163,7 @@ class Transaction:
         )
 
     def delete_document(
-        self, collection: Name, id: Name, *, if_revision: Optional[Integer] = None
+        self, collection: Name, id: Name, *, if_revision: Integer | None = None
     ) -> Outcome[bool]:
         """Remove a document. The outcome is whether it existed."""
         options = omit_none(if_revision=if_revision)
@@ -221,7 +211,7 @@ class Transaction:
         self,
         collection: Name,
         id: Name,
-        vector: Optional[Vector] = None,
+        vector: Vector | None = None,
         meta: Any = ...,
         *,
         meta_patch: Any = None,
@@ -239,7 +229,7 @@ class Transaction:
         return self._add("vector.delete_matching", _deleted, collection=collection, filter=filter)
 
     def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
+        self, sql: str, params: Params = (), *, expect_rows: Integer | None = None
     ) -> Outcome[Result]:
         """Run an SQL statement that writes, as `Client.execute` does."""
         members = statement(sql, params, expect_rows)
@@ -247,7 +237,7 @@ class Transaction:
 
     async def _commit(self, core: Core, options: Options) -> None:
         """Send the operations. Retry if an ack failed only because its job was modified."""
-        body: Dict[str, Any] = {"operations": self.operations}
+        body: dict[str, Any] = {"operations": self.operations}
         if any("expect_rows" in operation for operation in self.operations):
             # An old node would silently ignore expect_rows. This field makes it refuse the request
             # instead.
@@ -276,5 +266,5 @@ class Transaction:
         return bool(claim.revision > refused + 1)
 
 
-def _deleted(result: Dict[str, Any]) -> Any:
+def _deleted(result: dict[str, Any]) -> Any:
     return result["deleted"]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
-from typing import Optional
 
 from .core import Watchdog
 from .nodes import Endpoint
@@ -24,11 +23,11 @@ class TransferWatchdog(Watchdog):
     the call's timeout. The time in which its bytes move therefore postpones the deadline.
     """
 
-    target: Optional[Endpoint] = None  #: the node of the attempt, even if failover is disabled
+    target: Endpoint | None = None  #: the node of the attempt, even if failover is disabled
     size: int = 0  #: the size of an upload
     moving_time: float = 0.0  #: for how long the bytes of the file have moved
     #: Since when the file may move, or None while a download waits for its response.
-    _began: Optional[float] = None
+    _began: float | None = None
 
     def begin(self) -> None:
         """Record that the bytes that move next belong to the file."""

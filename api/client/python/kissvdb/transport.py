@@ -11,25 +11,12 @@ import codecs
 import os
 import socket
 import ssl
-import sys
 import threading
 import time
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Iterator
 from concurrent.futures import Future
-from contextlib import suppress
-from typing import (
-    Any,
-    AsyncContextManager,
-    AsyncGenerator,
-    Awaitable,
-    Callable,
-    Coroutine,
-    Generic,
-    Iterator,
-    Optional,
-    Protocol,
-    Set,
-    TypeVar,
-)
+from contextlib import AbstractAsyncContextManager, suppress
+from typing import Any, Generic, Protocol, TypeVar
 
 from .process import CannotStart, start_thread
 from .scope import Scopes, call_in
@@ -61,21 +48,17 @@ class Transport(Protocol):
     def interrupt(self) -> None:
         """Abort a pending receive, possibly in another thread."""
 
-    def close(self) -> None:
-        ...
+    def close(self) -> None: ...
 
 
 class Signal(Protocol):
     """Wakes threads or tasks. It stays set until it is cleared."""
 
-    def set(self) -> None:
-        ...
+    def set(self) -> None: ...
 
-    def clear(self) -> None:
-        ...
+    def clear(self) -> None: ...
 
-    def is_set(self) -> bool:
-        ...
+    def is_set(self) -> bool: ...
 
     async def wait(self, seconds: float) -> bool:
         """Wait at most `seconds` for the signal to be set, and report whether it is set."""
@@ -95,17 +78,14 @@ class Net(Protocol):
     """Connections, timers and background jobs: blocking, or on an asyncio event loop."""
 
     async def connect(
-        self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
-    ) -> Transport:
-        ...
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
+    ) -> Transport: ...
 
-    async def sleep(self, seconds: float) -> None:
-        ...
+    async def sleep(self, seconds: float) -> None: ...
 
-    def signal(self) -> Signal:
-        ...
+    def signal(self) -> Signal: ...
 
-    def mutex(self) -> AsyncContextManager[Any]:
+    def mutex(self) -> AbstractAsyncContextManager[Any]:
         """Return a lock for threads or tasks."""
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
@@ -130,7 +110,7 @@ def run(coroutine: Awaitable[T]) -> T:
     raise RuntimeError("a blocking client has suspended")
 
 
-def iterate(items: AsyncGenerator[T, None]) -> Iterator[T]:
+def iterate(items: AsyncGenerator[T]) -> Iterator[T]:
     """Iterate over an async generator that does its I/O through a BlockingNet."""
     try:
         while True:
@@ -152,14 +132,14 @@ class BlockingTransport:
         self._sock.settimeout(timeout)
         try:
             return self._sock.send(data)
-        except socket.timeout:
+        except TimeoutError:
             raise IOTimeout from None
 
     async def receive(self, timeout: float) -> bytes:
         self._sock.settimeout(timeout)
         try:
             return self._sock.recv(RECEIVE_SIZE)
-        except socket.timeout:
+        except TimeoutError:
             raise IOTimeout from None
 
     def usable(self) -> bool:
@@ -239,7 +219,7 @@ class BlockingJob(Generic[T]):
 
 class BlockingNet:
     async def connect(
-        self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
     ) -> Transport:
         sock = socket.create_connection((host, port), timeout)
         try:
@@ -255,7 +235,7 @@ class BlockingNet:
     def signal(self) -> Signal:
         return BlockingSignal()
 
-    def mutex(self) -> AsyncContextManager[Any]:
+    def mutex(self) -> AbstractAsyncContextManager[Any]:
         return BlockingMutex()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
@@ -271,38 +251,17 @@ class BlockingNet:
         pass  # The background threads end by themselves.
 
 
-async def with_timeout(
-    timeout: float, work: Awaitable[T], discard: Optional[Callable[[T], object]] = None
-) -> T:
-    """Return the result of `work`, or cancel it and raise TimeoutError.
-
-    Before Python 3.12, asyncio.wait_for ignores a cancellation that coincides with the result. Here
-    the cancellation wins, and `discard` gets the result.
-    """
-    if sys.version_info >= (3, 12):
-        with suppress(TimeoutError):
-            return await asyncio.wait_for(work, timeout)
-    else:
-        task = asyncio.ensure_future(work)
-        timer = asyncio.get_running_loop().call_later(timeout, task.cancel)
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError:
-            task.cancel()
-            if discard and task.done() and not task.cancelled() and not task.exception():
-                discard(task.result())
-            raise
-        finally:
-            timer.cancel()
-        if not task.cancelled():
-            return task.result()
+async def with_timeout(timeout: float, work: Awaitable[T]) -> T:
+    """Return the result of `work`, or cancel it and raise a TimeoutError that names the limit."""
+    with suppress(TimeoutError):
+        return await asyncio.wait_for(work, timeout)
     raise TimeoutError(f"no answer within {timeout:.3g} s")
 
 
 class AsyncReader(asyncio.StreamReader):
     """Keeps the bytes that have arrived before an error, such as the refusal of a large body."""
 
-    failure: Optional[BaseException] = None  #: the error that has ended the stream
+    failure: BaseException | None = None  #: the error that has ended the stream
 
     def set_exception(self, exc: BaseException) -> None:
         self.failure = exc
@@ -352,12 +311,9 @@ class AsyncTransport:
 
 
 class AsyncSignal:
-    # This class avoids asyncio.wait_for, which before Python 3.12 can swallow the cancellation of
-    # its caller.
-
     def __init__(self) -> None:
         self._set = False
-        self._waiters: Set[asyncio.Future[None]] = set()
+        self._waiters: set[asyncio.Future[None]] = set()
 
     def set(self) -> None:
         self._set = True
@@ -398,7 +354,7 @@ class AsyncNet:
         self._scopes = Scopes()
 
     async def connect(
-        self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
     ) -> Transport:
         async def open() -> Transport:
             loop, reader = asyncio.get_running_loop(), AsyncReader()
@@ -410,7 +366,7 @@ class AsyncNet:
             self._scopes.current().transports.add(transport)
             return transport
 
-        return await with_timeout(timeout, open(), lambda transport: transport.close())
+        return await with_timeout(timeout, open())
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -418,7 +374,7 @@ class AsyncNet:
     def signal(self) -> Signal:
         return AsyncSignal()
 
-    def mutex(self) -> AsyncContextManager[Any]:
+    def mutex(self) -> AbstractAsyncContextManager[Any]:
         return asyncio.Lock()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import time
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Any, Callable, Dict, Optional, Sequence, Tuple
+from typing import Any
 
 from .call import Call
 from .core import Core
@@ -24,9 +25,9 @@ async def update(
     paths: Sequence[str],
     change: Callable[[Any], Any],
     default: Any,
-    ttl: Optional[TTL],
+    ttl: TTL | None,
     write: Write,
-) -> Tuple[Dict[str, Any], Any]:
+) -> tuple[dict[str, Any], Any]:
     """Update an item, and return the response to the write and the value written.
 
     The item is read at the first of `paths` that the node accepts.
@@ -46,7 +47,7 @@ async def update(
         return json.loads(response), value
 
 
-async def _read(core: Core, options: Options, paths: Sequence[str]) -> Dict[str, Any]:
+async def _read(core: Core, options: Options, paths: Sequence[str]) -> dict[str, Any]:
     """Return an item without rounding its numbers; empty if there is none."""
     try:
         body = await Call(core, options, read_request(paths[0])).read()
@@ -60,7 +61,7 @@ async def _read(core: Core, options: Options, paths: Sequence[str]) -> Dict[str,
 
 
 async def _keep_expiry(
-    core: Core, options: Options, old: Dict[str, Any], value: Any, write: Write
+    core: Core, options: Options, old: dict[str, Any], value: Any, write: Write
 ) -> bytes:
     """Replace an item and keep its expiry.
 

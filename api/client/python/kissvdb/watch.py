@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Callable, Dict, Optional
+from collections.abc import Callable
 
 from .core import Core
 from .errors import Unavailable
@@ -23,15 +23,15 @@ class Watch:
         self,
         core: Core,
         options: Options,
-        wanted: Dict[str, str],
-        changed: Callable[[Watch, Optional[View]], None],
+        wanted: dict[str, str],
+        changed: Callable[[Watch, View | None], None],
     ) -> None:
         self._core, self._changed = core, changed
         self._stop = Stop()
-        self._error: Optional[Exception] = None
+        self._error: Exception | None = None
         core.net.spawn(self._follow(options, wanted))
 
-    async def _follow(self, options: Options, wanted: Dict[str, str]) -> None:
+    async def _follow(self, options: Options, wanted: dict[str, str]) -> None:
         try:
             async for state in view(self._core, options, wanted, self._stop):
                 self._changed(self, state)

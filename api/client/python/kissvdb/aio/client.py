@@ -2,21 +2,13 @@
 
 from __future__ import annotations
 
+import builtins
 import ssl
 import warnings
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from typing import (
-    Any,
-    AsyncIterator,
-    Callable,
-    Dict,
-    Iterable,
-    List,
-    Mapping,
-    Optional,
-    Union,
-)
+from typing import Any
 
 from ..arguments import Integer, Name, Number, Writer
 from ..caller import AsyncCaller
@@ -49,8 +41,8 @@ from ..models import (
     put_operation,
     put_options,
     read_cluster,
-    read_dicts,
     read_collection,
+    read_dicts,
     read_error,
     read_item,
     read_result,
@@ -101,16 +93,16 @@ class AsyncClient(AsyncCaller):
 
     def __init__(
         self,
-        endpoints: Union[str, Iterable[str]],
-        api_key: Optional[APIKey] = "",
+        endpoints: str | Iterable[str],
+        api_key: APIKey | None = "",
         *,
         timeout: Number = 60,
-        tls: Optional[ssl.SSLContext] = None,
+        tls: ssl.SSLContext | None = None,
         page_size: Integer = 100,
         wait_for_nodes: bool = False,
         combine: bool = True,
         drafts: bool = True,
-        on_refused: Optional[Callable[[str], object]] = None,
+        on_refused: Callable[[str], object] | None = None,
     ) -> None:
         """Create a client. It does not connect until the first call.
 
@@ -163,14 +155,14 @@ class AsyncClient(AsyncCaller):
     def using(
         self,
         *,
-        timeout: Optional[Number] = None,
-        consistency: Optional[str] = None,
-        min_offset: Optional[Integer] = None,
-        key: Optional[Name] = None,
-        node: Optional[str] = None,
+        timeout: Number | None = None,
+        consistency: str | None = None,
+        min_offset: Integer | None = None,
+        key: Name | None = None,
+        node: str | None = None,
         api_key: APIKey = _SAME_KEY,
-        statement_timeout: Optional[TTL] = None,
-        on_refused: Optional[Callable[[str], object]] = None,
+        statement_timeout: TTL | None = None,
+        on_refused: Callable[[str], object] | None = None,
     ) -> AsyncClient:
         """Return a client with different options that shares this one's connections.
 
@@ -244,8 +236,8 @@ class AsyncClient(AsyncCaller):
         key: Name,
         value: Any,
         *,
-        ttl: Optional[TTL] = None,
-        if_revision: Optional[Integer] = None,
+        ttl: TTL | None = None,
+        if_revision: Integer | None = None,
         keep_ttl: bool = False,
     ) -> Item:
         """Store a value, which can be anything that the json module accepts.
@@ -260,7 +252,7 @@ class AsyncClient(AsyncCaller):
 
     async def put_many(
         self, puts: Iterable[Put], *, atomic: bool = False
-    ) -> List[Union[Item, Error]]:
+    ) -> builtins.list[Item | Error]:
         """Write several keys in one request, and return the item or the error of each.
 
         With `atomic`, either all are written or the first error is raised.
@@ -279,7 +271,7 @@ class AsyncClient(AsyncCaller):
         change: Callable[[Any], Any],
         *,
         default: Any = None,
-        ttl: Optional[TTL] = None,
+        ttl: TTL | None = None,
     ) -> Item:
         """Atomically replace the value of a key with the result of `change`.
 
@@ -300,9 +292,9 @@ class AsyncClient(AsyncCaller):
         key: Name,
         by: Integer = 1,
         *,
-        min: Optional[Integer] = None,
-        max: Optional[Integer] = None,
-        ttl: Optional[TTL] = None,
+        min: Integer | None = None,
+        max: Integer | None = None,
+        ttl: TTL | None = None,
     ) -> Item:
         """Atomically add to a 64-bit integer, and return the sum. An absent key counts as 0.
 
@@ -312,7 +304,7 @@ class AsyncClient(AsyncCaller):
         body = encode({"by": by, **omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))})
         return read_item(await self._do(write_request("POST", path("state", key, "add"), body)))
 
-    async def touch(self, key: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Item:
+    async def touch(self, key: Name, ttl: TTL, *, if_revision: Integer | None = None) -> Item:
         """Let a key expire `ttl` seconds from now, or raise NotFound.
 
         The key's value and revision do not change. The returned item has no value.
@@ -320,7 +312,7 @@ class AsyncClient(AsyncCaller):
         body = encode(put_options(ttl, if_revision))
         return read_item(await self._do(write_request("POST", path("state", key, "touch"), body)))
 
-    async def delete(self, key: Name, *, if_revision: Optional[Integer] = None) -> bool:
+    async def delete(self, key: Name, *, if_revision: Integer | None = None) -> bool:
         """Remove a key, and return whether it existed."""
         at, options = path("state", key), omit_none(if_revision=if_revision)
         request = item_request("DELETE", at, None, options, op="state.delete", key=key)
@@ -347,7 +339,7 @@ class AsyncClient(AsyncCaller):
         """Return a collection of documents."""
         return AsyncDocuments(self._core, self._options, as_name(collection))
 
-    async def document_collections(self) -> Dict[str, int]:
+    async def document_collections(self) -> dict[str, int]:
         """Return the number of documents in each collection."""
         response = await self._do(read_request("/v1/doc"))
         return {c["collection"]: c["count"] for c in response["collections"]}
@@ -356,14 +348,14 @@ class AsyncClient(AsyncCaller):
         """Return a collection of vectors. Call its `create` if it does not exist yet."""
         return AsyncVectors(self._core, self._options, as_name(collection))
 
-    async def vector_collections(self) -> List[Collection]:
+    async def vector_collections(self) -> builtins.list[Collection]:
         """Return the collections of vectors, sorted by name."""
         response = await self._do(read_request("/v1/vector"))
         return [read_collection(c) for c in response["collections"]]
 
     # Locks and queues
 
-    def lock(self, name: str, ttl: TTL, *, timeout: Optional[TTL] = None) -> AsyncLock:
+    def lock(self, name: str, ttl: TTL, *, timeout: TTL | None = None) -> AsyncLock:
         """Return a lock, which a `with` block acquires and releases.
 
         Waiters get the lock in the order of their arrival. After `timeout` seconds of waiting, the
@@ -372,7 +364,7 @@ class AsyncClient(AsyncCaller):
         """
         return AsyncLock(self._core, self._options, name, ttl, timeout)
 
-    def queue(self, name: Name, *, max_attempts: Optional[Integer] = None) -> AsyncQueue:
+    def queue(self, name: Name, *, max_attempts: Integer | None = None) -> AsyncQueue:
         """Return a queue of jobs, which are the documents of the collection `name`.
 
         A job that has been claimed `max_attempts` times without an `ack` becomes a dead letter: it
@@ -391,7 +383,7 @@ class AsyncClient(AsyncCaller):
         body = encode({**statement(sql, params), "rows": "arrays"})
         return read_rows(await self._do(read_request("/v1/sql/query", body)))
 
-    async def query_rows(self, sql: str, params: Params = ()) -> AsyncIterator[Dict[str, Any]]:
+    async def query_rows(self, sql: str, params: Params = ()) -> AsyncIterator[dict[str, Any]]:
         """Run a read-only statement and stream its rows.
 
         Their number is not limited, and all come from one snapshot. An error after the first row is
@@ -400,7 +392,7 @@ class AsyncClient(AsyncCaller):
         body = encode({**statement(sql, params), "rows": "arrays"})
         request = read_request("/v1/sql/query", body)
         request = replace(request, headers={"Accept": "application/x-ndjson"})
-        columns: Optional[List[str]] = None
+        columns: list[str] | None = None
         async for lines in self._lines(request):
             if columns is None:
                 columns = lines.pop(0)["columns"]
@@ -427,7 +419,7 @@ class AsyncClient(AsyncCaller):
         return self._each(live_all(self._core, self._options, statements))
 
     async def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
+        self, sql: str, params: Params = (), *, expect_rows: Integer | None = None
     ) -> Result:
         """Run a statement that writes.
 
@@ -477,7 +469,7 @@ class AsyncClient(AsyncCaller):
 
     @asynccontextmanager
     async def sql_transaction(
-        self, mode: str = "immediate", *, timeout: Optional[TTL] = None
+        self, mode: str = "immediate", *, timeout: TTL | None = None
     ) -> AsyncIterator[AsyncSQLTransaction]:
         """Run the block in an SQL transaction. Commit at its end, or roll back if it raises.
 
@@ -518,11 +510,11 @@ class AsyncClient(AsyncCaller):
         after: Offset = 0,
         *,
         cluster: str = "",
-        types: Optional[Iterable[str]] = None,
-        key_prefix: Optional[Name] = None,
-        collection: Optional[Name] = None,
-        filter: Optional[Filter] = None,
-        tables: Optional[Iterable[str]] = None,
+        types: Iterable[str] | None = None,
+        key_prefix: Name | None = None,
+        collection: Name | None = None,
+        filter: Filter | None = None,
+        tables: Iterable[str] | None = None,
         snapshot: bool = False,
         progress: bool = False,
     ) -> AsyncIterator[Event]:
@@ -545,12 +537,12 @@ class AsyncClient(AsyncCaller):
     def view(
         self,
         *,
-        types: Optional[Iterable[str]] = None,
-        key_prefix: Optional[Name] = None,
-        collection: Optional[Name] = None,
-        filter: Optional[Filter] = None,
-        sort: Optional[Sort] = None,
-        limit: Optional[Integer] = None,
+        types: Iterable[str] | None = None,
+        key_prefix: Name | None = None,
+        collection: Name | None = None,
+        filter: Filter | None = None,
+        sort: Sort | None = None,
+        limit: Integer | None = None,
     ) -> AsyncIterator[View]:
         """Yield the current state of the selected items, and again after each change.
 
@@ -587,7 +579,7 @@ class AsyncClient(AsyncCaller):
         """Make a halted or stuck node set its data aside and copy the data of the other nodes."""
         await self._manage("POST", path("cluster", "members", id, "rebuild"))
 
-    async def move_leader(self, id: Optional[str] = None) -> None:
+    async def move_leader(self, id: str | None = None) -> None:
         """Transfer leadership to a member, by default the one with the longest log."""
         await self._manage("POST", "/v1/cluster/leader", **omit_none(id=id))
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import Any, AsyncIterator, Callable, List, Literal, Mapping, Optional, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from typing import Any, Literal
 
 from ..arguments import Integer, Name, Number
 from ..caller import AsyncCaller
@@ -74,8 +75,8 @@ class AsyncDocuments(AsyncCaller):
         id: Name,
         doc: Any,
         *,
-        ttl: Optional[TTL] = None,
-        if_revision: Optional[Integer] = None,
+        ttl: TTL | None = None,
+        if_revision: Integer | None = None,
         keep_ttl: bool = False,
     ) -> Document:
         """Create or replace a document, which can be anything that the json module accepts.
@@ -88,12 +89,12 @@ class AsyncDocuments(AsyncCaller):
         )
         return read_document(await self._do(request))
 
-    async def insert(self, doc: Any, *, ttl: Optional[TTL] = None) -> Document:
+    async def insert(self, doc: Any, *, ttl: TTL | None = None) -> Document:
         """Create a document under a new id. Later documents get higher ids."""
         request = write_request("POST", path("doc", self._name), encode(doc), **put_options(ttl))
         return read_document(await self._do(request))
 
-    async def touch(self, id: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Item:
+    async def touch(self, id: Name, ttl: TTL, *, if_revision: Integer | None = None) -> Item:
         """Let a document expire `ttl` seconds from now. See `Client.touch`."""
         at = path("state", document_key(self._name, id), "touch")
         request = write_request("POST", at, encode(put_options(ttl, if_revision)))
@@ -105,7 +106,7 @@ class AsyncDocuments(AsyncCaller):
         change: Callable[[Any], Any],
         *,
         default: Any = None,
-        ttl: Optional[TTL] = None,
+        ttl: TTL | None = None,
     ) -> Document:
         """Atomically replace a document with the result of `change`. See `Client.update`."""
         at = path("doc", self._name, id)
@@ -120,9 +121,7 @@ class AsyncDocuments(AsyncCaller):
         response, _ = await self._run(work)
         return read_document(response)
 
-    async def patch(
-        self, id: Name, patch: Any, *, if_revision: Optional[Integer] = None
-    ) -> Document:
+    async def patch(self, id: Name, patch: Any, *, if_revision: Integer | None = None) -> Document:
         """Apply a JSON merge patch to a document, or raise NotFound.
 
         None removes a field, and nested objects are merged.
@@ -132,7 +131,7 @@ class AsyncDocuments(AsyncCaller):
             await self._do(write_request("PATCH", at, encode(patch), if_revision=if_revision))
         )
 
-    async def delete(self, id: Name, *, if_revision: Optional[Integer] = None) -> bool:
+    async def delete(self, id: Name, *, if_revision: Integer | None = None) -> bool:
         """Remove a document, and return whether it existed."""
         at, options = path("doc", self._name, id), omit_none(if_revision=if_revision)
         request = item_request(
@@ -143,11 +142,11 @@ class AsyncDocuments(AsyncCaller):
 
     async def find(
         self,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         *,
-        sort: Optional[Sort] = None,
-        fields: Optional[Sequence[str]] = None,
-        limit: Optional[Integer] = None,
+        sort: Sort | None = None,
+        fields: Sequence[str] | None = None,
+        limit: Integer | None = None,
     ) -> AsyncIterator[Document]:
         """Yield the documents that match a filter, in byte order of their ids unless sorted.
 
@@ -167,17 +166,17 @@ class AsyncDocuments(AsyncCaller):
         self,
         text: str = "",
         *,
-        language: Optional[str] = None,
-        in_: Optional[Mapping[str, Number]] = None,
+        language: str | None = None,
+        in_: Mapping[str, Number] | None = None,
         prefix: bool = False,
-        match: Optional[Literal["any", "all"]] = None,
-        syntax: Optional[Literal["plain"]] = None,
-        sort: Optional[Sort] = None,
-        filter: Optional[Filter] = None,
-        fields: Optional[Sequence[str]] = None,
-        limit: Optional[Integer] = None,
-        offset: Optional[Integer] = None,
-        facets: Optional[Sequence[str]] = None,
+        match: Literal["any", "all"] | None = None,
+        syntax: Literal["plain"] | None = None,
+        sort: Sort | None = None,
+        filter: Filter | None = None,
+        fields: Sequence[str] | None = None,
+        limit: Integer | None = None,
+        offset: Integer | None = None,
+        facets: Sequence[str] | None = None,
         highlight: bool = False,
     ) -> SearchResult:
         """Return the documents that are most relevant to a text, 20 unless `limit` is given.
@@ -207,7 +206,7 @@ class AsyncDocuments(AsyncCaller):
         at = path("doc", self._name, "search")
         return read_search_result(await self._do(read_request(at, encode(query))))
 
-    async def count(self, filter: Optional[Filter] = None) -> int:
+    async def count(self, filter: Filter | None = None) -> int:
         """Return the number of documents that match a filter."""
         at = path("doc", self._name, "find")
         return await self._run(count_matching(self._core, self._options, at, filter))
@@ -216,14 +215,14 @@ class AsyncDocuments(AsyncCaller):
         self,
         filter: Filter,
         *,
-        set: Optional[Mapping[str, Any]] = None,
-        unset: Optional[Sequence[str]] = None,
-        add: Optional[Mapping[str, Any]] = None,
-        sort: Optional[Sort] = None,
+        set: Mapping[str, Any] | None = None,
+        unset: Sequence[str] | None = None,
+        add: Mapping[str, Any] | None = None,
+        sort: Sort | None = None,
         limit: Integer = 1,
         upsert: bool = False,
-        expect_documents: Optional[Integer] = None,
-    ) -> List[Document]:
+        expect_documents: Integer | None = None,
+    ) -> list[Document]:
         """Atomically change the first `limit` matching documents, and return the new versions.
 
         `set` and `add` map dotted paths to values, and `unset` lists paths. The filter and `set`
@@ -262,12 +261,12 @@ class AsyncDocuments(AsyncCaller):
         self,
         text: str,
         *,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         limit: Integer = 5,
         per_document: Integer = 1,
-        fields: Optional[Sequence[str]] = None,
-        language: Optional[str] = None,
-        text_weight: Optional[Number] = None,
+        fields: Sequence[str] | None = None,
+        language: str | None = None,
+        text_weight: Number | None = None,
     ) -> Answer:
         """Return the passages that best match a question, by meaning and by words.
 
@@ -296,13 +295,13 @@ class AsyncDocuments(AsyncCaller):
         model: str,
         fields: Sequence[str],
         *,
-        filter_fields: Optional[Sequence[str]] = None,
-        dimensions: Optional[Integer] = None,
-        passage_bytes: Optional[Integer] = None,
-        max_passages: Optional[Integer] = None,
-        passage_prefix: Optional[str] = None,
-        question_prefix: Optional[str] = None,
-        title_field: Optional[str] = None,
+        filter_fields: Sequence[str] | None = None,
+        dimensions: Integer | None = None,
+        passage_bytes: Integer | None = None,
+        max_passages: Integer | None = None,
+        passage_prefix: str | None = None,
+        question_prefix: str | None = None,
+        title_field: str | None = None,
     ) -> EmbeddingStatus:
         """Make the cluster embed the texts in `fields` in the background, and follow their changes.
 
@@ -327,7 +326,7 @@ class AsyncDocuments(AsyncCaller):
         """Return the collection's setting and its progress, or raise NotFound."""
         return read_status(await self._send_embed(read_request(path("embed", self._name))))
 
-    async def wait_for_embedding(self, timeout: Optional[Number] = None) -> EmbeddingStatus:
+    async def wait_for_embedding(self, timeout: Number | None = None) -> EmbeddingStatus:
         """Wait until no switch is pending, and all earlier changes are embedded or set aside.
 
         An outage of the provider does not end the wait, but a held switch raises Conflict with the

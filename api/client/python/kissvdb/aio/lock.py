@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from typing import Optional
 
 from ..call import deadline_after
 from ..caller import AsyncCaller
@@ -21,7 +20,7 @@ class AsyncLock(AsyncCaller):
     """
 
     def __init__(
-        self, core: Core, options: Options, name: str, ttl: TTL, timeout: Optional[TTL]
+        self, core: Core, options: Options, name: str, ttl: TTL, timeout: TTL | None
     ) -> None:
         super().__init__(core, options)
         options.refuse_key("a lock")
@@ -32,7 +31,7 @@ class AsyncLock(AsyncCaller):
         self.name = name
         self._ttl, self._timeout = seconds(ttl), timeout
         self._entered = False
-        self._lease: Optional[Lease] = None
+        self._lease: Lease | None = None
 
     @property
     def lease(self) -> Lease:
@@ -51,7 +50,7 @@ class AsyncLock(AsyncCaller):
         """Whether the lock may have passed to another holder."""
         return not self.lease.remaining()
 
-    async def wait_lost(self, timeout: Optional[TTL] = None) -> bool:
+    async def wait_lost(self, timeout: TTL | None = None) -> bool:
         """Wait until the lock is lost or released. Return False if `timeout` passes before."""
         return await self._run(self.lease.wait_ended(deadline_after(timeout)))
 

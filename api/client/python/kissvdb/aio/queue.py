@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Awaitable, Callable, Optional
+from typing import Any
 from weakref import WeakValueDictionary
 
 from ..call import deadline_after, log
@@ -28,9 +29,7 @@ MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 300
 class AsyncQueue(AsyncCaller):
     """A queue. Jobs are claimed in the order in which they are due. See `Client.queue`."""
 
-    def __init__(
-        self, core: Core, options: Options, name: str, max_attempts: Optional[int]
-    ) -> None:
+    def __init__(self, core: Core, options: Options, name: str, max_attempts: int | None) -> None:
         super().__init__(core, options)
         if max_attempts is not None and max_attempts < 1:
             raise InvalidRequest("invalid_argument", "max_attempts must be at least 1")
@@ -63,7 +62,7 @@ class AsyncQueue(AsyncCaller):
         assert job is not None
         return job
 
-    async def try_claim(self, timeout: TTL, *, wait: Optional[TTL] = 0) -> Optional[AsyncJob]:
+    async def try_claim(self, timeout: TTL, *, wait: TTL | None = 0) -> AsyncJob | None:
         """Like `claim`, but return None if no job is due within `wait` seconds."""
         self._options.refuse_key("a claim")
         _check_timeout(timeout)
@@ -71,10 +70,10 @@ class AsyncQueue(AsyncCaller):
         queue = self._keep_user()
         return await queue._claim_now(timeout) or await queue._wait(timeout, deadline)
 
-    async def _claim_now(self, timeout: TTL) -> Optional[AsyncJob]:
+    async def _claim_now(self, timeout: TTL) -> AsyncJob | None:
         return await self._take(lambda: self._run(self._jobs.claim(timeout)))
 
-    async def _wait(self, timeout: TTL, deadline: float) -> Optional[AsyncJob]:
+    async def _wait(self, timeout: TTL, deadline: float) -> AsyncJob | None:
         """Wait for a job together with the other waiters of the same user."""
         job = None
         if time.monotonic() < deadline:
@@ -85,12 +84,12 @@ class AsyncQueue(AsyncCaller):
                     job = await self._claim_now(timeout)
         return job
 
-    async def _take(self, claim: Callable[[], Awaitable[Optional[Document]]]) -> Optional[AsyncJob]:
+    async def _take(self, claim: Callable[[], Awaitable[Document | None]]) -> AsyncJob | None:
         """Call `claim` and return its job. If the caller is canceled, release the job."""
         claimed = await self._shielded(claim, self._give_back)
         return AsyncJob(self, claimed) if claimed else None
 
-    async def _give_back(self, claimed: Optional[Document]) -> None:
+    async def _give_back(self, claimed: Document | None) -> None:
         if claimed:
             await self._run(Claim(self._jobs, claimed).revoke(due_after(0)))
 
@@ -99,7 +98,7 @@ class AsyncQueue(AsyncCaller):
         timeout: TTL,
         handle: Callable[[AsyncJob], Awaitable[object]],
         *,
-        wait: Optional[TTL] = None,
+        wait: TTL | None = None,
     ) -> None:
         """Call `handle` for one job after another, until none is due for `wait` seconds.
 
@@ -155,7 +154,7 @@ class AsyncQueue(AsyncCaller):
             done.set()
         return not job.settled
 
-    async def _advance(self, job: AsyncJob, timeout: TTL) -> Optional[Document]:
+    async def _advance(self, job: AsyncJob, timeout: TTL) -> Document | None:
         """Acknowledge a job, and claim the next in the same request if there is one."""
         if self._options.is_superseded():
             await job.ack()

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from typing import Any, AsyncIterator, Mapping, Optional
+from typing import Any
 
 from ..arguments import Integer
 from ..caller import AsyncCaller
@@ -25,7 +26,7 @@ class AsyncSQLTransaction(AsyncCaller):
         return read_rows(await self._run(self._statements.query(statement(sql, params))))
 
     async def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
+        self, sql: str, params: Params = (), *, expect_rows: Integer | None = None
     ) -> Result:
         """Run a statement that writes. If it is refused, the transaction stays open."""
         body = statement(sql, params, expect_rows)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import sqlite3
 import ssl
 import weakref
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import Any, Callable, Iterable, Iterator, Optional, Sequence, Union
+from typing import Any
 
 from .. import errors
 from ..credential import APIKey
@@ -41,19 +42,19 @@ class Connection:
 
     def __init__(
         self,
-        endpoints: Union[str, Sequence[str], Client],
-        api_key: Union[str, Callable[[], str]] = "",
+        endpoints: str | Sequence[str] | Client,
+        api_key: str | Callable[[], str] = "",
         *,
-        on_refused: Optional[Callable[[str], object]] = None,
-        tls: Optional[ssl.SSLContext] = None,
-        timeout: Optional[float] = None,
-        transaction_timeout: Optional[TTL] = None,
-        busy_timeout: Optional[int] = None,
-        statement_timeout: Optional[int] = None,
+        on_refused: Callable[[str], object] | None = None,
+        tls: ssl.SSLContext | None = None,
+        timeout: float | None = None,
+        transaction_timeout: TTL | None = None,
+        busy_timeout: int | None = None,
+        statement_timeout: int | None = None,
         consistency: str = "linearizable",
         drafts: bool = True,
         detect_types: int = 0,
-        isolation_level: Optional[str] = "",
+        isolation_level: str | None = "",
         autocommit: int = LEGACY_TRANSACTION_CONTROL,
         check_same_thread: bool = True,
         cached_statements: int = 0,
@@ -84,7 +85,7 @@ class Connection:
             client = client.using(statement_timeout=statement_timeout / 1000)
         if api_key:
             client = client.using(api_key=api_key)
-        self.row_factory: Optional[RowFactory] = None
+        self.row_factory: RowFactory | None = None
         self._detect_types = detect_types
         options = replace(client._options, drafts=drafts and client._options.drafts)
         statements = Statements(client._core, options, infinity="numbers")
@@ -99,7 +100,7 @@ class Connection:
             weakref.finalize(self, client._core.close_pool)
         self.isolation_level, self.autocommit = isolation_level, autocommit
 
-    def _client_for(self, endpoints: Any, api_key: APIKey, tls: Optional[ssl.SSLContext]) -> Any:
+    def _client_for(self, endpoints: Any, api_key: APIKey, tls: ssl.SSLContext | None) -> Any:
         """Return the given client or a new one, of the kind whose requests the runner can run."""
         return endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
 
@@ -147,12 +148,12 @@ class Connection:
             self._options, self._statements.busy_timeout = options, busy_timeout
 
     @property
-    def isolation_level(self) -> Optional[str]:
+    def isolation_level(self) -> str | None:
         """The mode of implicit transactions, or None if they are disabled."""
         return self._session.isolation_level
 
     @isolation_level.setter
-    def isolation_level(self, level: Optional[str]) -> None:
+    def isolation_level(self, level: str | None) -> None:
         if level is None:
             self.commit()
         elif level.upper() not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
@@ -222,7 +223,7 @@ class Connection:
         self._check()
         return self
 
-    def __exit__(self, kind: Optional[type], *error: object) -> None:
+    def __exit__(self, kind: type | None, *error: object) -> None:
         """Commit, or roll back after an exception. The connection stays open."""
         try:
             if kind is None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from .parse import Statement, unquote
 
@@ -21,7 +21,7 @@ class Control(NamedTuple):
     name: str = ""  #: the savepoint name, without quotes and with ASCII letters in lower case
 
 
-def parse_control(statement: Statement) -> Optional[Control]:
+def parse_control(statement: Statement) -> Control | None:
     """Return what a statement does to the transaction, or None if it is of another kind."""
     if statement.verb not in _KEYWORDS:
         return None

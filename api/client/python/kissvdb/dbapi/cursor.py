@@ -3,20 +3,10 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    Callable,
-    Iterable,
-    Iterator,
-    List,
-    Optional,
-    Sequence,
-    Tuple,
-    Union,
-)
+from typing import TYPE_CHECKING, Any
 
 from ..models import encode
 from .parse import parse, split
@@ -30,21 +20,21 @@ if TYPE_CHECKING:
 BATCH_STATEMENTS = 1024  # the most statements that a node accepts in one request
 BATCH_BYTES = 1 << 19  # the size limit of a batch, unless it has only one statement
 
-Column = Tuple[str, None, None, None, None, None, None]
-RowFactory = Callable[[Any, Tuple[Any, ...]], Any]
+Column = tuple[str, None, None, None, None, None, None]
+RowFactory = Callable[[Any, tuple[Any, ...]], Any]
 
 
 class Row(Sequence[Any]):
     """A `row_factory` whose rows are indexed by position or by name, like sqlite3.Row."""
 
-    def __init__(self, cursor: Cursor, values: Tuple[Any, ...]) -> None:
+    def __init__(self, cursor: Cursor, values: tuple[Any, ...]) -> None:
         self._description, self._values = cursor.description or (), values
 
-    def keys(self) -> List[str]:
+    def keys(self) -> list[str]:
         """Return the names of the columns."""
         return [column[0] for column in self._description]
 
-    def __getitem__(self, key: Union[int, slice, str]) -> Any:
+    def __getitem__(self, key: int | slice | str) -> Any:
         if not isinstance(key, str):
             return self._values[key]
         for column, value in zip(self._description, self._values):
@@ -68,7 +58,7 @@ class _Batch:
     def __init__(self, session: Session) -> None:
         self.changes = 0
         self._session = session
-        self._bodies: List[Body] = []
+        self._bodies: list[Body] = []
         self._bytes = 0
 
     def __enter__(self) -> _Batch:
@@ -95,12 +85,12 @@ class Cursor:
 
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
-        self.row_factory: Optional[RowFactory] = None
+        self.row_factory: RowFactory | None = None
         self.arraysize = 1  #: the default of `fetchmany`
-        self.description: Optional[Tuple[Column, ...]] = None
+        self.description: tuple[Column, ...] | None = None
         self.rowcount = -1  #: rows changed by an INSERT, UPDATE, DELETE or REPLACE
-        self.lastrowid: Optional[int] = None
-        self._rows: Iterator[Tuple[Any, ...]] = iter(())
+        self.lastrowid: int | None = None
+        self._rows: Iterator[tuple[Any, ...]] = iter(())
         self._closed = False
 
     def _check(self) -> None:
@@ -189,12 +179,12 @@ class Cursor:
         """Return the next row, or None."""
         return next(self, None)
 
-    def fetchmany(self, size: Optional[int] = None) -> List[Any]:
+    def fetchmany(self, size: int | None = None) -> list[Any]:
         """Return up to `size` rows."""
         size = self.arraysize if size is None else size
         return list(islice(self._remaining(), size if size >= 0 else None))
 
-    def fetchall(self) -> List[Any]:
+    def fetchall(self) -> list[Any]:
         """Return the remaining rows."""
         return list(self._remaining())
 

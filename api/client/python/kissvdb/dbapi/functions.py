@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from typing import Set
 
 from .parse import Statement, all_tokens, unquote
 
@@ -18,8 +17,8 @@ class Functions:
     """Refuses statements that use a registered name, even if SQLite has such a function too."""
 
     def __init__(self) -> None:
-        self._functions: Set[str] = set()
-        self._collations: Set[str] = set()
+        self._functions: set[str] = set()
+        self._collations: set[str] = set()
 
     def register(self, name: str, function: object, collation: bool = False) -> None:
         """Add a name, or remove it if `function` is None."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Iterator, List, Optional, Set, Tuple
 
 _TOKEN = re.compile(
     r"""
@@ -29,11 +29,11 @@ class Statement:
     """A statement, which need not be valid."""
 
     sql: str
-    tokens: Tuple[str, ...]  #: the first HEAD_TOKENS tokens
-    parameters: Tuple[Optional[str], ...]  #: the parameter names in order, with None for a plain ?
+    tokens: tuple[str, ...]  #: the first HEAD_TOKENS tokens
+    parameters: tuple[str | None, ...]  #: the parameter names in order, with None for a plain ?
 
     @property
-    def head(self) -> Tuple[str, ...]:
+    def head(self) -> tuple[str, ...]:
         """The first tokens, in upper case."""
         return tuple(token.upper() for token in self.tokens)
 
@@ -49,7 +49,7 @@ class Statement:
     def drops_table(self) -> bool:
         return self.head[:2] == ("DROP", "TABLE")
 
-    def pragma(self) -> Tuple[str, str]:
+    def pragma(self) -> tuple[str, str]:
         """Return the name of a pragma and the first token of its value, if it has one."""
         rest = self.head[3:] if self.head[2:3] == (".",) else self.head[1:]
         name, _, value, *_ = (*(word for word in rest if word != "+"), "", "", "")
@@ -68,7 +68,7 @@ def split(script: str) -> Iterator[Statement]:
     """Yield the statements of a script, except empty ones."""
     if "\0" in script:
         raise sqlite3.ProgrammingError("the query contains a null character")
-    tokens: List[str] = []
+    tokens: list[str] = []
     start = end = 0
     for match in _TOKEN.finditer(script):
         token = match[1]
@@ -83,24 +83,24 @@ def split(script: str) -> Iterator[Statement]:
         yield _statement(script[start:end], tokens)
 
 
-def all_tokens(sql: str) -> List[str]:
+def all_tokens(sql: str) -> list[str]:
     return [token for token in _TOKEN.findall(sql) if token]
 
 
-def token_starts(sql: str) -> List[int]:
+def token_starts(sql: str) -> list[int]:
     """Return the position of each token that `all_tokens` returns."""
     return [match.start() for match in _TOKEN.finditer(sql) if match[1]]
 
 
-def _in_trigger(tokens: List[str]) -> bool:
+def _in_trigger(tokens: list[str]) -> bool:
     """Report whether the tokens begin a trigger, whose body ends with "; END"."""
     begins = _TRIGGER.match(" ".join(tokens[:6]).upper())
     return bool(begins) and " ".join(tokens[-2:]).upper() != "; END"
 
 
-def _statement(sql: str, tokens: List[str]) -> Statement:
-    names: List[Optional[str]] = []
-    seen: Set[str] = set()
+def _statement(sql: str, tokens: list[str]) -> Statement:
+    names: list[str | None] = []
+    seen: set[str] = set()
     for token in tokens:
         if token == "?":
             names.append(None)

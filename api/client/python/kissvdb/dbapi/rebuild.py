@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections import defaultdict
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Callable, Dict, Iterator, List, Optional, Set
 
 from ..errors import Error
 from .parse import Statement, all_tokens, unquote
@@ -33,7 +33,7 @@ class _Table:
 
     creation: int = 0  # the number of its CREATE TABLE
     may_be_old: bool = False  # That CREATE TABLE has failed or had IF NOT EXISTS.
-    copies: Set[str] = field(default_factory=set)  # the younger tables that have received its rows
+    copies: set[str] = field(default_factory=set)  # the younger tables that have received its rows
     former_name: str = ""  # its name before it was renamed, unless it is a copy
     is_copy: bool = False  # It has received an older table's rows.
     scratch: bool = False  # It was created with keys off, and is no copy of a table that is gone.
@@ -48,9 +48,9 @@ class Rebuilds:
         self.legacy = False  #: whether the program has asked for legacy_alter_table
         self._has_row = has_row
         self._creations = 0
-        self._tables: Dict[str, _Table] = defaultdict(_Table)
+        self._tables: dict[str, _Table] = defaultdict(_Table)
 
-    def note(self, sql: str, error: Optional[str], keys_off: bool) -> None:
+    def note(self, sql: str, error: str | None, keys_off: bool) -> None:
         """Record a write that the connection has sent, and the message of its error."""
         upper = sql.upper()
         if "TABLE" not in upper and not (self._creations and "FROM" in upper):
@@ -90,7 +90,7 @@ class Rebuilds:
             )
         return table.set_aside
 
-    def excuses(self, statement: Statement, error: Error, keys_on: Optional[bool]) -> bool:
+    def excuses(self, statement: Statement, error: Error, keys_on: bool | None) -> bool:
         """Report whether to repeat a refused statement unchecked, or add the remedy to `error`."""
         if not _KEY_ERROR.search(str(error)):
             return False
@@ -110,16 +110,16 @@ class Rebuilds:
         return False
 
 
-def _words(sql: str) -> List[str]:
+def _words(sql: str) -> list[str]:
     """Return the tokens with their ASCII letters in upper case. SQLite folds no other letters."""
     return all_tokens(re.sub("[a-z][ -~]*", lambda run: run[0].upper(), sql))
 
 
-def _renames(words: List[str]) -> bool:
+def _renames(words: list[str]) -> bool:
     return words[0] == "ALTER" and words[-3:-1] == ["RENAME", "TO"]
 
 
-def _sources(words: List[str]) -> Iterator[str]:
+def _sources(words: list[str]) -> Iterator[str]:
     in_from = [False]  # for each open parenthesis, whether its current clause is FROM
     for i, word in enumerate(words):
         if word in ("FROM", "SELECT", "VALUES", "WHERE", "GROUP", "ORDER"):
@@ -132,7 +132,7 @@ def _sources(words: List[str]) -> Iterator[str]:
             yield _name_at(i + 1, words)
 
 
-def _name_at(start: int, words: List[str]) -> str:
+def _name_at(start: int, words: list[str]) -> str:
     """Return the name that begins at an index, without its schema and without IF [NOT] EXISTS."""
     rest = (word for word in words[start : start + 6] if word not in ("IF", "NOT", "EXISTS"))
     first, mark, second, *_ = (*rest, "", "", "")

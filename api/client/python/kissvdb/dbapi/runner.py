@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import threading
-from typing import Any, ContextManager, Coroutine, TypeVar
+from collections.abc import Coroutine
+from contextlib import AbstractContextManager
+from typing import Any, TypeVar
 
 from ..transport import run
 
@@ -20,6 +22,6 @@ class Runner:
         """Return the result of a request."""
         return run(work)
 
-    def turn(self) -> ContextManager[object]:
+    def turn(self) -> AbstractContextManager[object]:
         """Exclude other users of the connection for a block. Blocks may be nested."""
         return self._lock

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Iterable, Iterator, List, Optional
 
 from ..errors import Conflict, Error, InvalidRequest
 from ..models import TTL
@@ -25,17 +25,17 @@ _STORED = {"USER_VERSION", "APPLICATION_ID"}
 class Session:
     """Runs statements as an SQLite connection would. It does not translate client errors."""
 
-    def __init__(self, statements: Statements, runner: Runner, timeout: Optional[TTL]) -> None:
-        self.isolation_level: Optional[str] = ""
+    def __init__(self, statements: Statements, runner: Runner, timeout: TTL | None) -> None:
+        self.isolation_level: str | None = ""
         self.autocommit = LEGACY_TRANSACTION_CONTROL
-        self.transaction: Optional[Transaction] = None
+        self.transaction: Transaction | None = None
         self.last_rowid = 0
         self.total_changes = 0
         self.calls = 0  #: the number of calls in progress on the connection
         self._statements, self._runner, self._timeout = statements, runner, timeout
         # The stack of savepoints. It is tracked only if a SAVEPOINT began the transaction.
-        self._savepoints: List[str] = []
-        self._foreign_keys: Optional[bool] = None  # None until the program sets the pragma
+        self._savepoints: list[str] = []
+        self._foreign_keys: bool | None = None  # None until the program sets the pragma
         self._defer_foreign_keys = False
         self._rebuilds = Rebuilds(self._has_row)
 
@@ -148,7 +148,7 @@ class Session:
                 return self._write_one(statement, body)
         return {}
 
-    def execute_batch(self, bodies: List[Body]) -> int:
+    def execute_batch(self, bodies: list[Body]) -> int:
         """Run writes in one request, and return the number of rows changed.
 
         If a write is refused, the earlier writes take effect, as if they had been sent one by one.
@@ -191,7 +191,7 @@ class Session:
     @contextmanager
     def _noting(self, writes: Iterable[str]) -> Iterator[None]:
         """Record the outcome of the writes that the block sends."""
-        failure: Optional[str] = None
+        failure: str | None = None
         try:
             yield
         except BaseException as error:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any, Callable, Coroutine, Dict, Optional, TypeVar
+from typing import Any, TypeVar
 
 from ..errors import Error, Unavailable, new_error
 from ..models import TTL, seconds
@@ -14,7 +15,7 @@ from .runner import Runner
 
 T = TypeVar("T")
 
-Body = Dict[str, Any]  # the JSON body of a request or response
+Body = dict[str, Any]  # the JSON body of a request or response
 
 DEFAULT_TIMEOUT = 5.0  # the nodes' default idle timeout of a transaction
 PINGS_PER_TIMEOUT = 8
@@ -34,7 +35,7 @@ class Transaction:
         statements: Statements,
         runner: Runner,
         mode: str,
-        timeout: Optional[TTL],
+        timeout: TTL | None,
         busy: Callable[[], bool],
     ) -> None:
         """Begin a transaction, which is pinged whenever `busy` returns true."""
@@ -50,7 +51,7 @@ class Transaction:
         self._runner = runner
         self._timeout = DEFAULT_TIMEOUT if timeout is None else seconds(timeout)
         self._began = self._active = time.monotonic()
-        self._refusal: Optional[Error] = None  # the error of the last request, if it has failed
+        self._refusal: Error | None = None  # the error of the last request, if it has failed
         self._cause = ""  # why the transaction has ended, once a node has reported the end
         self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
         self._ended = statements.net.signal()
@@ -106,7 +107,7 @@ class Transaction:
         finally:
             self._active = time.monotonic()
 
-    def _explain(self, ended: Error, idle: float, refusal: Optional[Error]) -> str:
+    def _explain(self, ended: Error, idle: float, refusal: Error | None) -> str:
         """Return why the transaction has ended, which the nodes do not remember."""
         if refusal and (refusal.sqlite_code in _LIMITS or idle < self._timeout):
             return f"it has ended after this error: {refusal.message}"

@@ -5,9 +5,10 @@ from __future__ import annotations
 import math
 import re
 import sqlite3
+from collections.abc import Callable, Mapping
 from datetime import time
 from decimal import Decimal
-from typing import Any, Callable, Dict, List, Mapping, Optional, Type
+from typing import Any
 from uuid import UUID
 
 from ..errors import Error, new_error
@@ -20,7 +21,7 @@ Converter = Callable[[bytes], Any]
 _INFINITY = Decimal("9e999")  # JSON has no infinity, so use SQLite's notation.
 
 # The exception class for each primary result code of SQLite. The default is OperationalError.
-_CLASSES: Dict[str, Type[sqlite3.Error]] = {
+_CLASSES: dict[str, type[sqlite3.Error]] = {
     "CONSTRAINT": sqlite3.IntegrityError,
     "MISMATCH": sqlite3.IntegrityError,
     "TOOBIG": sqlite3.DataError,
@@ -32,7 +33,7 @@ _CLASSES: Dict[str, Type[sqlite3.Error]] = {
 }
 
 
-def bind(statement: Statement, parameters: Any) -> Dict[str, Any]:
+def bind(statement: Statement, parameters: Any) -> dict[str, Any]:
     """Return the body of a request, given a sequence or a mapping of parameters."""
     names = statement.parameters
     if isinstance(parameters, Mapping):
@@ -49,7 +50,7 @@ def bind(statement: Statement, parameters: Any) -> Dict[str, Any]:
     return {"sql": statement.sql, "params": [_adapt(v, i) for i, v in enumerate(values, 1)]}
 
 
-def _lookup(parameters: Mapping[str, Any], name: Optional[str], position: int) -> Any:
+def _lookup(parameters: Mapping[str, Any], name: str | None, position: int) -> Any:
     if name is None:
         raise sqlite3.ProgrammingError(
             f"Binding {position} has no name, but you supplied a dictionary (which has only names)."
@@ -94,9 +95,9 @@ def column_name(column: str, detect_types: int) -> str:
     return re.split(r" ?\[", column)[0] if detect_types & sqlite3.PARSE_COLNAMES else column
 
 
-def converter(column: str, declared: Optional[str], detect_types: int) -> Optional[Converter]:
+def converter(column: str, declared: str | None, detect_types: int) -> Converter | None:
     """Return the registered converter for the values of a column, if any."""
-    names: List[str] = []
+    names: list[str] = []
     if detect_types & sqlite3.PARSE_COLNAMES:
         names += re.findall(r"\[([^\[\]]*)\]", column)[:1]
     if detect_types & sqlite3.PARSE_DECLTYPES and declared:
@@ -104,7 +105,7 @@ def converter(column: str, declared: Optional[str], detect_types: int) -> Option
     return next(filter(None, (sqlite3.converters.get(name.upper()) for name in names)), None)
 
 
-def convert(value: Any, to: Optional[Converter]) -> Any:
+def convert(value: Any, to: Converter | None) -> Any:
     if to is None or value is None:
         return value
     data = value if isinstance(value, bytes) else str(value).encode()
@@ -120,6 +121,5 @@ def translate(error: Error) -> sqlite3.Error:
         message += "; call rollback()"
     name = name or "SQLITE_ERROR"
     translated = _CLASSES.get(name.split("_")[1], sqlite3.OperationalError)(message)
-    # The sqlite3 module defines the numeric codes only in Python 3.11 and later.
     vars(translated).update(sqlite_errorname=name, sqlite_errorcode=getattr(sqlite3, name, None))
     return translated

@@ -2,8 +2,9 @@
 
 import sqlite3
 import sys
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
-from typing import Any, Iterable, Mapping, Optional, Sequence
+from typing import Any
 
 from django.conf import settings
 from django.db.backends.sqlite3 import base, client, features, introspection, operations, schema
@@ -176,7 +177,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
             self._patience.enter_context(connection._patiently(PATIENCE))
         return connection
 
-    def create_cursor(self, name: Optional[str] = None) -> Cursor:
+    def create_cursor(self, name: str | None = None) -> Cursor:
         return Cursor(self.connection)
 
     def is_in_memory_db(self) -> bool:

@@ -1,8 +1,9 @@
 """Replaces the calls of Django's Python functions, which the nodes cannot run, by plain SQL."""
 
 import re
+from collections.abc import Mapping
 from inspect import signature
-from typing import Any, Mapping
+from typing import Any
 
 from ..dbapi import NotSupportedError, OperationalError
 from ..dbapi.parse import _TOKEN, all_tokens, parse, unquote

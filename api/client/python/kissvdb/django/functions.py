@@ -1,7 +1,8 @@
 """Django's functions as SQL. $0, $1 and $2 are the arguments that are not constants."""
 
+from collections.abc import Callable
 from functools import partial
-from typing import Any, Callable, Union
+from typing import Any
 
 from ..dbapi import OperationalError
 from .regex import failure, search, unless_nul
@@ -102,7 +103,7 @@ _REVERSAL = "SELECT $0||'','' UNION ALL SELECT substr(_a,2),substr(_a,1,1)||_b F
 _HEX = "substr(hex(randomblob(8)),1,%d)"
 
 #: A template, or a function that returns one. The parameter _ of such a function is no constant.
-FUNCTIONS: dict[str, Union[str, Callable[..., str]]] = {
+FUNCTIONS: dict[str, str | Callable[..., str]] = {
     "DJANGO_DATE_EXTRACT": partial(_local, _DATE_PARTS | _TIME_PARTS),
     "DJANGO_DATETIME_EXTRACT": partial(_local, _DATE_PARTS | _TIME_PARTS),
     "DJANGO_TIME_EXTRACT": partial(_local, _TIME_PARTS),

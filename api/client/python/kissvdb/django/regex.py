@@ -4,12 +4,12 @@ import re
 import sys
 from functools import cache, lru_cache
 from importlib import import_module
-from typing import Any, Optional
+from typing import Any
 
 from ..dbapi import NotSupportedError
 
-_parser = import_module("re._parser" if sys.version_info >= (3, 11) else "sre_parse")
-_compiler = import_module("re._compiler" if sys.version_info >= (3, 11) else "sre_compile")
+_parser = import_module("re._parser")
+_compiler = import_module("re._compiler")
 
 # The classes of all letters and of all digits are too large for a pattern on the nodes. A pattern
 # that has one of them therefore fails on a text with one of these characters.
@@ -26,7 +26,7 @@ def unless_nul(text: str, result: str) -> str:
     return f"iif(instr({text},char(0)),{failure('KissVDB cannot process a NUL here')},{result})"
 
 
-def search(pattern: Optional[str], ignore_case: bool) -> str:
+def search(pattern: str | None, ignore_case: bool) -> str:
     """Return an SQL expression that tells what re.search would about the text $0."""
     if pattern is None:
         return "NULL"

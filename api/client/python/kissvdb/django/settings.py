@@ -2,7 +2,7 @@
 
 import ssl
 from functools import cache
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
 
@@ -21,7 +21,7 @@ TEST_RUN = "TEST_RUN_KEYS"  # Error reports hide a setting whose name has KEY.
 class Cluster(NamedTuple):
     name: str  #: the URLs of nodes, with commas between them
     key: str
-    ca: Optional[str] = None
+    ca: str | None = None
 
     @cache
     def client(self) -> Client:
@@ -35,7 +35,7 @@ class Cluster(NamedTuple):
         return {"KISSVDB_ENDPOINTS": self.name, "TLS_CA": str(self.ca or ""), **keys}
 
 
-def test_cluster(settings: Settings) -> Optional[Cluster]:
+def test_cluster(settings: Settings) -> Cluster | None:
     """Return the cluster in NAME if a test run has put it there."""
     clusters = (Cluster(*fields) for fields in settings.get(TEST_RUN, {}).values())
     return next((cluster for cluster in clusters if cluster.name == settings["NAME"]), None)

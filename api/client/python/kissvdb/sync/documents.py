@@ -4,7 +4,8 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Iterator, Callable, List, Literal, Mapping, Optional, Sequence
+from collections.abc import Iterator, Callable, Mapping, Sequence
+from typing import Any, Literal
 
 from ..arguments import Integer, Name, Number
 from ..caller import Caller
@@ -75,8 +76,8 @@ class Documents(Caller):
         id: Name,
         doc: Any,
         *,
-        ttl: Optional[TTL] = None,
-        if_revision: Optional[Integer] = None,
+        ttl: TTL | None = None,
+        if_revision: Integer | None = None,
         keep_ttl: bool = False,
     ) -> Document:
         """Create or replace a document, which can be anything that the json module accepts.
@@ -89,12 +90,12 @@ class Documents(Caller):
         )
         return read_document(self._do(request))
 
-    def insert(self, doc: Any, *, ttl: Optional[TTL] = None) -> Document:
+    def insert(self, doc: Any, *, ttl: TTL | None = None) -> Document:
         """Create a document under a new id. Later documents get higher ids."""
         request = write_request("POST", path("doc", self._name), encode(doc), **put_options(ttl))
         return read_document(self._do(request))
 
-    def touch(self, id: Name, ttl: TTL, *, if_revision: Optional[Integer] = None) -> Item:
+    def touch(self, id: Name, ttl: TTL, *, if_revision: Integer | None = None) -> Item:
         """Let a document expire `ttl` seconds from now. See `Client.touch`."""
         at = path("state", document_key(self._name, id), "touch")
         request = write_request("POST", at, encode(put_options(ttl, if_revision)))
@@ -106,7 +107,7 @@ class Documents(Caller):
         change: Callable[[Any], Any],
         *,
         default: Any = None,
-        ttl: Optional[TTL] = None,
+        ttl: TTL | None = None,
     ) -> Document:
         """Atomically replace a document with the result of `change`. See `Client.update`."""
         at = path("doc", self._name, id)
@@ -121,9 +122,7 @@ class Documents(Caller):
         response, _ = self._run(work)
         return read_document(response)
 
-    def patch(
-        self, id: Name, patch: Any, *, if_revision: Optional[Integer] = None
-    ) -> Document:
+    def patch(self, id: Name, patch: Any, *, if_revision: Integer | None = None) -> Document:
         """Apply a JSON merge patch to a document, or raise NotFound.
 
         None removes a field, and nested objects are merged.
@@ -133,7 +132,7 @@ class Documents(Caller):
             self._do(write_request("PATCH", at, encode(patch), if_revision=if_revision))
         )
 
-    def delete(self, id: Name, *, if_revision: Optional[Integer] = None) -> bool:
+    def delete(self, id: Name, *, if_revision: Integer | None = None) -> bool:
         """Remove a document, and return whether it existed."""
         at, options = path("doc", self._name, id), omit_none(if_revision=if_revision)
         request = item_request(
@@ -144,11 +143,11 @@ class Documents(Caller):
 
     def find(
         self,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         *,
-        sort: Optional[Sort] = None,
-        fields: Optional[Sequence[str]] = None,
-        limit: Optional[Integer] = None,
+        sort: Sort | None = None,
+        fields: Sequence[str] | None = None,
+        limit: Integer | None = None,
     ) -> Iterator[Document]:
         """Yield the documents that match a filter, in byte order of their ids unless sorted.
 
@@ -168,17 +167,17 @@ class Documents(Caller):
         self,
         text: str = "",
         *,
-        language: Optional[str] = None,
-        in_: Optional[Mapping[str, Number]] = None,
+        language: str | None = None,
+        in_: Mapping[str, Number] | None = None,
         prefix: bool = False,
-        match: Optional[Literal["any", "all"]] = None,
-        syntax: Optional[Literal["plain"]] = None,
-        sort: Optional[Sort] = None,
-        filter: Optional[Filter] = None,
-        fields: Optional[Sequence[str]] = None,
-        limit: Optional[Integer] = None,
-        offset: Optional[Integer] = None,
-        facets: Optional[Sequence[str]] = None,
+        match: Literal["any", "all"] | None = None,
+        syntax: Literal["plain"] | None = None,
+        sort: Sort | None = None,
+        filter: Filter | None = None,
+        fields: Sequence[str] | None = None,
+        limit: Integer | None = None,
+        offset: Integer | None = None,
+        facets: Sequence[str] | None = None,
         highlight: bool = False,
     ) -> SearchResult:
         """Return the documents that are most relevant to a text, 20 unless `limit` is given.
@@ -208,7 +207,7 @@ class Documents(Caller):
         at = path("doc", self._name, "search")
         return read_search_result(self._do(read_request(at, encode(query))))
 
-    def count(self, filter: Optional[Filter] = None) -> int:
+    def count(self, filter: Filter | None = None) -> int:
         """Return the number of documents that match a filter."""
         at = path("doc", self._name, "find")
         return self._run(count_matching(self._core, self._options, at, filter))
@@ -217,14 +216,14 @@ class Documents(Caller):
         self,
         filter: Filter,
         *,
-        set: Optional[Mapping[str, Any]] = None,
-        unset: Optional[Sequence[str]] = None,
-        add: Optional[Mapping[str, Any]] = None,
-        sort: Optional[Sort] = None,
+        set: Mapping[str, Any] | None = None,
+        unset: Sequence[str] | None = None,
+        add: Mapping[str, Any] | None = None,
+        sort: Sort | None = None,
         limit: Integer = 1,
         upsert: bool = False,
-        expect_documents: Optional[Integer] = None,
-    ) -> List[Document]:
+        expect_documents: Integer | None = None,
+    ) -> list[Document]:
         """Atomically change the first `limit` matching documents, and return the new versions.
 
         `set` and `add` map dotted paths to values, and `unset` lists paths. The filter and `set`
@@ -263,12 +262,12 @@ class Documents(Caller):
         self,
         text: str,
         *,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         limit: Integer = 5,
         per_document: Integer = 1,
-        fields: Optional[Sequence[str]] = None,
-        language: Optional[str] = None,
-        text_weight: Optional[Number] = None,
+        fields: Sequence[str] | None = None,
+        language: str | None = None,
+        text_weight: Number | None = None,
     ) -> Answer:
         """Return the passages that best match a question, by meaning and by words.
 
@@ -297,13 +296,13 @@ class Documents(Caller):
         model: str,
         fields: Sequence[str],
         *,
-        filter_fields: Optional[Sequence[str]] = None,
-        dimensions: Optional[Integer] = None,
-        passage_bytes: Optional[Integer] = None,
-        max_passages: Optional[Integer] = None,
-        passage_prefix: Optional[str] = None,
-        question_prefix: Optional[str] = None,
-        title_field: Optional[str] = None,
+        filter_fields: Sequence[str] | None = None,
+        dimensions: Integer | None = None,
+        passage_bytes: Integer | None = None,
+        max_passages: Integer | None = None,
+        passage_prefix: str | None = None,
+        question_prefix: str | None = None,
+        title_field: str | None = None,
     ) -> EmbeddingStatus:
         """Make the cluster embed the texts in `fields` in the background, and follow their changes.
 
@@ -328,7 +327,7 @@ class Documents(Caller):
         """Return the collection's setting and its progress, or raise NotFound."""
         return read_status(self._send_embed(read_request(path("embed", self._name))))
 
-    def wait_for_embedding(self, timeout: Optional[Number] = None) -> EmbeddingStatus:
+    def wait_for_embedding(self, timeout: Number | None = None) -> EmbeddingStatus:
         """Wait until no switch is pending, and all earlier changes are embedded or set aside.
 
         An outage of the provider does not end the wait, but a held switch raises Conflict with the

@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Callable, Optional
+from typing import Any
 from weakref import WeakValueDictionary
 
 from ..call import deadline_after, log
@@ -29,9 +30,7 @@ MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 300
 class Queue(Caller):
     """A queue. Jobs are claimed in the order in which they are due. See `Client.queue`."""
 
-    def __init__(
-        self, core: Core, options: Options, name: str, max_attempts: Optional[int]
-    ) -> None:
+    def __init__(self, core: Core, options: Options, name: str, max_attempts: int | None) -> None:
         super().__init__(core, options)
         if max_attempts is not None and max_attempts < 1:
             raise InvalidRequest("invalid_argument", "max_attempts must be at least 1")
@@ -64,7 +63,7 @@ class Queue(Caller):
         assert job is not None
         return job
 
-    def try_claim(self, timeout: TTL, *, wait: Optional[TTL] = 0) -> Optional[Job]:
+    def try_claim(self, timeout: TTL, *, wait: TTL | None = 0) -> Job | None:
         """Like `claim`, but return None if no job is due within `wait` seconds."""
         self._options.refuse_key("a claim")
         _check_timeout(timeout)
@@ -72,10 +71,10 @@ class Queue(Caller):
         queue = self._keep_user()
         return queue._claim_now(timeout) or queue._wait(timeout, deadline)
 
-    def _claim_now(self, timeout: TTL) -> Optional[Job]:
+    def _claim_now(self, timeout: TTL) -> Job | None:
         return self._take(lambda: self._run(self._jobs.claim(timeout)))
 
-    def _wait(self, timeout: TTL, deadline: float) -> Optional[Job]:
+    def _wait(self, timeout: TTL, deadline: float) -> Job | None:
         """Wait for a job together with the other waiters of the same user."""
         job = None
         if time.monotonic() < deadline:
@@ -86,12 +85,12 @@ class Queue(Caller):
                     job = self._claim_now(timeout)
         return job
 
-    def _take(self, claim: Callable[[], Optional[Document]]) -> Optional[Job]:
+    def _take(self, claim: Callable[[], Document | None]) -> Job | None:
         """Call `claim` and return its job. If the caller is canceled, release the job."""
         claimed = self._shielded(claim, self._give_back)
         return Job(self, claimed) if claimed else None
 
-    def _give_back(self, claimed: Optional[Document]) -> None:
+    def _give_back(self, claimed: Document | None) -> None:
         if claimed:
             self._run(Claim(self._jobs, claimed).revoke(due_after(0)))
 
@@ -100,7 +99,7 @@ class Queue(Caller):
         timeout: TTL,
         handle: Callable[[Job], object],
         *,
-        wait: Optional[TTL] = None,
+        wait: TTL | None = None,
     ) -> None:
         """Call `handle` for one job after another, until none is due for `wait` seconds.
 
@@ -156,7 +155,7 @@ class Queue(Caller):
             done.set()
         return not job.settled
 
-    def _advance(self, job: Job, timeout: TTL) -> Optional[Document]:
+    def _advance(self, job: Job, timeout: TTL) -> Document | None:
         """Acknowledge a job, and claim the next in the same request if there is one."""
         if self._options.is_superseded():
             job.ack()

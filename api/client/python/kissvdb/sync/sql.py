@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Iterator, Mapping, Optional
+from typing import Any
 
 from ..arguments import Integer
 from ..caller import Caller
@@ -26,7 +27,7 @@ class SQLTransaction(Caller):
         return read_rows(self._run(self._statements.query(statement(sql, params))))
 
     def execute(
-        self, sql: str, params: Params = (), *, expect_rows: Optional[Integer] = None
+        self, sql: str, params: Params = (), *, expect_rows: Integer | None = None
     ) -> Result:
         """Run a statement that writes. If it is refused, the transaction stays open."""
         body = statement(sql, params, expect_rows)

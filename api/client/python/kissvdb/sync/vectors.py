@@ -3,11 +3,13 @@
 
 from __future__ import annotations
 
+import builtins
+from collections.abc import Iterator, Iterable, Mapping
 from dataclasses import replace
-from typing import Any, Iterator, Iterable, List, Literal, Mapping, Optional
+from typing import Any, Literal
 
-from ..batch import write_batch
 from ..arguments import Integer, Name, Number, Vector
+from ..batch import write_batch
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
@@ -79,18 +81,18 @@ class Vectors(Caller):
         return int(response["reclaimed_bytes"])
 
     def add(
-        self, id: Name, vector: Vector, meta: Any = None, *, ttl: Optional[TTL] = None
+        self, id: Name, vector: Vector, meta: Any = None, *, ttl: TTL | None = None
     ) -> None:
         """Insert a vector, or raise Conflict if its id exists."""
         self._write("add", **point(Point(id, vector, meta, ttl)))
 
     def upsert(
-        self, id: Name, vector: Vector, meta: Any = None, *, ttl: Optional[TTL] = None
+        self, id: Name, vector: Vector, meta: Any = None, *, ttl: TTL | None = None
     ) -> None:
         """Insert a vector, or replace the one with the same id. It expires after `ttl`."""
         self._write("upsert", **point(Point(id, vector, meta, ttl)))
 
-    def upsert_many(self, points: Iterable[Point]) -> List[Optional[Error]]:
+    def upsert_many(self, points: Iterable[Point]) -> builtins.list[Error | None]:
         """Upsert any number of vectors independently, and return the error of each, or None.
 
         The points are sent in order, in as many requests as the nodes' limits require. If the call
@@ -103,7 +105,7 @@ class Vectors(Caller):
     def update(
         self,
         id: Name,
-        vector: Optional[Vector] = None,
+        vector: Vector | None = None,
         meta: Any = ...,
         *,
         meta_patch: Any = None,
@@ -119,7 +121,7 @@ class Vectors(Caller):
         """Remove a vector, or raise NotFound."""
         self._write("delete", id=as_name(id))
 
-    def delete_many(self, ids: Iterable[Name]) -> List[Optional[Error]]:
+    def delete_many(self, ids: Iterable[Name]) -> builtins.list[Error | None]:
         """Remove any number of vectors independently. The result is as for `upsert_many`."""
         at = path("vector", self._name, "delete_batch")
         names = map(as_name, ids)
@@ -146,9 +148,9 @@ class Vectors(Caller):
 
     def find(
         self,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         *,
-        limit: Optional[Integer] = None,
+        limit: Integer | None = None,
         with_vector: bool = False,
     ) -> Iterator[Point]:
         """Yield up to `limit` points whose metadata matches a filter, in byte order of their ids.
@@ -163,7 +165,7 @@ class Vectors(Caller):
             for data in page:
                 yield read_point(data)
 
-    def count(self, filter: Optional[Filter] = None) -> int:
+    def count(self, filter: Filter | None = None) -> int:
         """Return the number of points whose metadata matches a filter."""
         at = path("vector", self._name, "find")
         return self._run(count_matching(self._core, self._options, at, _unless_empty(filter)))
@@ -173,22 +175,22 @@ class Vectors(Caller):
         vector: Vector,
         k: Integer = 10,
         *,
-        text: Optional[str] = None,
-        language: Optional[str] = None,
-        in_: Optional[Mapping[str, Number]] = None,
+        text: str | None = None,
+        language: str | None = None,
+        in_: Mapping[str, Number] | None = None,
         prefix: bool = False,
-        match: Optional[Literal["any", "all"]] = None,
-        syntax: Optional[Literal["plain"]] = None,
-        text_weight: Optional[Number] = None,
-        filter: Optional[Filter] = None,
+        match: Literal["any", "all"] | None = None,
+        syntax: Literal["plain"] | None = None,
+        text_weight: Number | None = None,
+        filter: Filter | None = None,
         with_meta: bool = False,
         with_vector: bool = False,
-        min_score: Optional[Number] = None,
+        min_score: Number | None = None,
         exact: bool = False,
-        ef: Optional[Integer] = None,
-        group_by: Optional[str] = None,
-        group_limit: Optional[Integer] = None,
-    ) -> List[Hit]:
+        ef: Integer | None = None,
+        group_by: str | None = None,
+        group_limit: Integer | None = None,
+    ) -> builtins.list[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
         `text` also searches the metadata for words, with `language`, `in_`, `prefix`, `match` and
@@ -223,12 +225,12 @@ class Vectors(Caller):
         vectors: Iterable[Vector],
         k: Integer = 10,
         *,
-        filter: Optional[Filter] = None,
+        filter: Filter | None = None,
         with_meta: bool = False,
         with_vector: bool = False,
-        min_score: Optional[Number] = None,
+        min_score: Number | None = None,
         exact: bool = False,
-    ) -> List[List[Hit]]:
+    ) -> builtins.list[builtins.list[Hit]]:
         """Run `search` for each of several vectors, on the same snapshot."""
         same = omit_none(
             k=k, filter=filter, include_meta=with_meta, min_score=min_score, exact=exact
@@ -239,6 +241,6 @@ class Vectors(Caller):
         return [read_hits(result) for result in response["results"]]
 
 
-def _unless_empty(filter: Optional[Filter]) -> Optional[Filter]:
+def _unless_empty(filter: Filter | None) -> Filter | None:
     """Return None for an empty filter, which would skip the points without metadata."""
     return None if filter == {} else filter
