@@ -16,9 +16,18 @@ debian() {
   apt-get install -qq --no-install-recommends "$@"
 }
 
+# pypi installs packages from PyPI into a virtual environment, whose programs then come first in PATH.
+pypi() {
+  if [ ! -d "$tools/venv" ]; then
+    python3 -m venv "$tools/venv"
+    PATH=$tools/venv/bin:$PATH
+  fi
+  python3 -m pip --quiet --disable-pip-version-check install --only-binary :all: "$@"
+}
+
 # lint runs the linter on the Go module in the given directory.
 lint() (
-  [ -x "$tools/golangci-lint" ] || GOBIN="$tools" go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+  [ -x "$tools/golangci-lint" ] || GOBIN="$tools" go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
   cd "$1"
   "$tools/golangci-lint" run ./...
 )
@@ -41,8 +50,7 @@ selected() {
 # thirdparty is like selected, for tests that need the pinned programs from npm and PyPI. It installs them once.
 thirdparty() {
   if [ ! -d "$tools/thirdparty" ]; then
-    command -v npm >/dev/null || debian nodejs npm
-    debian python3-pip python3-venv
+    debian python3
     bash e2e/thirdparty/install.sh "$tools/thirdparty"
   fi
   selected "$@" -count=1 -tools "$tools/thirdparty"
@@ -55,22 +63,15 @@ race_flags=(-race -gcflags='github.com/ncruces/...=-race=false')
 # race runs the short tests of packages with the race detector.
 race() { go test -vet=off "${race_flags[@]}" -short -count=1 "$@"; }
 
-# fuzz_target runs one target. Go before 1.27 may report the end of -fuzztime as a
-# failure whose only message is "context deadline exceeded" (go.dev/issue/75804):
-# only that failure is retried. Minimization is limited, because minimizing the
-# first new input would take all the time.
+# fuzz_target runs one target. Minimization is limited, because minimizing the first new input would take all the time.
 fuzz_target() {
   local folder=$1 target=$2 out=$tools/fuzz.log
-  for _ in 1 2 3; do
-    if (cd "$folder" && "$tools/fuzzer" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${FUZZ_TIME:-2s}" \
-      -test.fuzzminimizetime 10x -test.fuzzcachedir "$tools/corpus/$folder") >"$out" 2>&1; then
-      echo "ok $target $(grep '^fuzz:' "$out" | tail -n 1)"
-      return
-    fi
-    grep -q 'context deadline exceeded' "$out" && ! grep -q 'Failing input' "$out" || break
-  done
-  cat "$out"
-  return 1
+  if ! (cd "$folder" && "$tools/fuzzer" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${FUZZ_TIME:-2s}" \
+    -test.fuzzminimizetime 10x -test.fuzzcachedir "$tools/corpus/$folder") >"$out" 2>&1; then
+    cat "$out"
+    return 1
+  fi
+  echo "ok $target $(grep '^fuzz:' "$out" | tail -n 1)"
 }
 
 # fuzz runs every fuzz target in the given packages.

@@ -21,6 +21,12 @@ jobs:
         with:
           go-version: '1.27'
           check-latest: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: '26'
+      - uses: actions/setup-python@v6
+        with:
+          python-version: '3.15'
       - run: go test ./...
         env:
           KISSVDB_FULL_TESTS: '1'

@@ -19,22 +19,21 @@ func TestPython(t *testing.T) {
 		t.Skip("python3 is not installed")
 	}
 	sample := []string{"test_client", "test_control", "test_dbapi", "test_gateway", "test_recipes", "test_tokens"}
-	runUnittest(t, 3, "python3", testenv.Sample(sample, nil)...)
+	runUnittest(t, 3, testenv.Sample(sample, nil)...)
 }
 
-// TestNumPy runs the tests that need NumPy with the system's Python, for which .ci/run installs it.
+// TestNumPy runs the tests that need NumPy, which .ci/run installs.
 func TestNumPy(t *testing.T) {
 	t.Parallel()
 	statScripts()
-	const python = "/usr/bin/python3"
-	if exec.Command(python, "-c", "import numpy").Run() != nil {
-		t.Skip("python3-numpy is not installed")
+	if exec.Command("python3", "-c", "import numpy").Run() != nil {
+		t.Skip("NumPy is not installed")
 	}
-	runUnittest(t, 1, python, "test_arguments")
+	runUnittest(t, 1, "test_arguments")
 }
 
 // runUnittest runs the given test modules, or else all, against a new cluster.
-func runUnittest(t *testing.T, nodes int, python string, modules ...string) {
+func runUnittest(t *testing.T, nodes int, modules ...string) {
 	cluster := clienttest.Start(t, nodes, clienttest.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
 		API:  withLargeBodies,
@@ -42,7 +41,7 @@ func runUnittest(t *testing.T, nodes int, python string, modules ...string) {
 		// caused an election, the client would repeat a request, and could get a different error.
 		Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 5 * time.Second },
 	})
-	cmd := exec.CommandContext(t.Context(), python, append([]string{"-W", "ignore", "-m", "unittest"}, modules...)...)
+	cmd := exec.CommandContext(t.Context(), "python3", append([]string{"-W", "ignore", "-m", "unittest"}, modules...)...)
 	cmd.Dir = clientDir + "python"
 	cmd.Env = append(os.Environ(), "KISSVDB_URL="+cluster.Leader().URL)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -60,7 +60,7 @@ export const httpTests = {
     const { db, received } = await serve();
     const client = db.with({ key: 'contraseña', idempotency_key: 'año-1', retry_ms: 0 });
     const observe = async call => [await call().catch(error => error.code), received.splice(0)];
-    equal(await usesNodeHTTP(() => observe(() => client.get('k'))), 'getBuiltinModule' in process);
+    equal(await usesNodeHTTP(() => observe(() => client.get('k'))), true);
     for (const method of ['GET', 'PUT', 'POST', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS', 'delete']) {
       for (const path of ['/v1/state/a%2Fb', '/v1/state/ñ "中"', '/v1/a/../b']) {
         for (const body of [undefined, null, { text: 'ñ中😀\ud800' }, 'x'.repeat(100_000)]) {

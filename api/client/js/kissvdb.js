@@ -1,7 +1,7 @@
 // Code generated from the modules in api/client/js/src. DO NOT EDIT.
 
 /**
- * A client for KissVDB, for browsers and for Node 18 or later.
+ * A client for KissVDB, for browsers and for Node 26 or later.
  *
  *     const db = new KissVDB(['http://10.0.0.1:9917', 'http://10.0.0.2:9917'], { key });
  *     await db.put('job:1', { state: 'waiting' }, { ttl_ms: 3_600_000 });
@@ -2881,9 +2881,7 @@ async function downloadFile(caller, name, params, options) {
     const parts = await partsOf(response, transfer), stored = response.headers.get('Content-Type') ?? '';
     const type = keepsType ? stored : inertType(stored);
     const fileName = fileNameIn(response.headers.get('Content-Disposition') ?? '');
-    if (!fileName) return new Blob(parts, { type });
-    if (globalThis.File) return new File(parts, fileName, { type });
-    return Object.assign(new Blob(parts, { type }), { name: fileName }); // Node 18 has no File.
+    return fileName ? new File(parts, fileName, { type }) : new Blob(parts, { type });
   }));
 }
 

@@ -128,7 +128,7 @@ const tests = {
     intercept(/replaced/, send => send());
     await db.put('replaced', 1);
     unsubscribe('http.client.request.start', note);
-    deepEqual(paths.filter(path => path.includes('/state/')), process.getBuiltinModule ? ['/v1/state/direct'] : []);
+    deepEqual(paths.filter(path => path.includes('/state/')), ['/v1/state/direct']);
     equal((await db.get('direct')).value, 'é');
   },
 

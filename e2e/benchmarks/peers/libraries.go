@@ -96,7 +96,7 @@ type script struct {
 var scripts = []script{
 	// Node takes seconds to compile a client's hot paths.
 	{"node", "node", "e2e/benchmarks/peers/scripts/load.mjs", 4 * time.Second},
-	{"python", "/usr/bin/python3", "e2e/benchmarks/peers/scripts/load.py", warmUp},
+	{"python", "python3", "e2e/benchmarks/peers/scripts/load.py", warmUp},
 }
 
 func (s script) measure(ctx context.Context, to *cluster, operation string, callers int) error {
@@ -107,7 +107,7 @@ func (s script) measure(ctx context.Context, to *cluster, operation string, call
 	numbers := strings.Fields(fmt.Sprintln(callers, *keys, s.warmUp.Seconds(), duration.Seconds()))
 	cmd := exec.CommandContext(ctx, s.interpreter,
 		append([]string{s.file, to.name, leader.address, operation}, numbers...)...)
-	cmd.Env = []string{"PYTHONPATH=api/client/python", "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs"}
+	cmd.Env = append(os.Environ(), "PYTHONPATH=api/client/python", "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs")
 	cmd.Stderr = os.Stderr
 	rate, err := cmd.Output()
 	if err != nil {

@@ -57,9 +57,7 @@ export async function downloadFile(caller, name, params, options) {
     const parts = await partsOf(response, transfer), stored = response.headers.get('Content-Type') ?? '';
     const type = keepsType ? stored : inertType(stored);
     const fileName = fileNameIn(response.headers.get('Content-Disposition') ?? '');
-    if (!fileName) return new Blob(parts, { type });
-    if (globalThis.File) return new File(parts, fileName, { type });
-    return Object.assign(new Blob(parts, { type }), { name: fileName }); // Node 18 has no File.
+    return fileName ? new File(parts, fileName, { type }) : new Blob(parts, { type });
   }));
 }
 

@@ -1,5 +1,5 @@
 /**
- * A client for KissVDB, for browsers and for Node 18 or later.
+ * A client for KissVDB, for browsers and for Node 26 or later.
  *
  *     const db = new KissVDB(['http://10.0.0.1:9917', 'http://10.0.0.2:9917'], { key });
  *     await db.put('job:1', { state: 'waiting' }, { ttl_ms: 3_600_000 });
