@@ -14,7 +14,7 @@ import { KissVDB } from './kissvdb.js';
 const NODE = { 'Kiss-Node': 'n1' }, GZIP = { ...NODE, 'Content-Encoding': 'gzip' };
 const TOO_LARGE = { status: 413, headers: {}, body: '<html>' }, LOST = { status: 0 };
 const ITEM = { key: 'k', value: 'año', revision: 1 };
-const DISPATCHER = Symbol.for('undici.globalDispatcher.1');
+const DISPATCHER = Symbol.for('undici.globalDispatcher.2');
 
 /** Starts a server, and returns its client. A request succeeds unless `reply` returns something else for it.
  *  @type {(reply?: (request: Received) => Reply | undefined) => Promise<{db: KissVDB, received: Received[]}>} */

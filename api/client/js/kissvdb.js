@@ -1157,7 +1157,8 @@ function isUsual({ method, body }) {
 
 /** Returns whether the program has replaced fetch or configured its dispatcher, for example for a mock or a proxy. */
 function isCustomized() {
-  const dispatcher = host[Symbol.for('undici.globalDispatcher.1')];
+  // If both dispatchers exist, fetch uses the second version, and the first version only wraps it.
+  const dispatcher = host[Symbol.for('undici.globalDispatcher.2')] ?? host[Symbol.for('undici.globalDispatcher.1')];
   return !String(fetch).includes('internal/deps/undici') || (dispatcher !== undefined && !isDefaultAgent(dispatcher));
 }
 
