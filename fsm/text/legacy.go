@@ -1,6 +1,7 @@
 package text
 
 import (
+	"strings"
 	"sync"
 	"unicode"
 
@@ -24,7 +25,7 @@ func SplitLegacy(text string, visit func(word string)) {
 	// otherwise.
 	previous := legacySeparator
 	table := legacyTable()
-	for _, r := range norm.NFKC.String(text) {
+	for _, r := range norm.NFKC.String(strings.Map(blankUnassigned, text)) {
 		if int(r) < len(table) {
 			r = table[r]
 		} else {
@@ -51,6 +52,14 @@ func SplitLegacy(text string, visit func(word string)) {
 		previous = legacySeparator
 	}
 	end()
+}
+
+// blankUnassigned replaces a character of a later version of Unicode, which normalization might turn into letters.
+func blankUnassigned(r rune) rune {
+	if chars.IsAssigned(r) {
+		return r
+	}
+	return ' '
 }
 
 func isLegacyUnspaced(r rune) bool {
