@@ -100,6 +100,11 @@ func (r *report) endTest(e event, p *progress) {
 	case "skip":
 		r.judgeSkip(e, skipMessage(output))
 	}
+	// go test attributes a panic or a timeout to the test that has printed last, even if that test has succeeded.
+	isPanic := func(line string) bool { return strings.HasPrefix(line, "panic: ") }
+	if i := slices.IndexFunc(output, isPanic); i >= 0 && e.Action != "fail" {
+		p.output[""] = append(p.output[""], output[i:]...)
+	}
 }
 
 func (r *report) judgeSkip(e event, message string) {

@@ -74,6 +74,20 @@ func TestReport(t *testing.T) {
 	}
 }
 
+// TestTimeoutIsPrinted has the events of a package in which a test hangs after a parallel test has passed.
+func TestTimeoutIsPrinted(t *testing.T) {
+	const events = `{"Action":"output","Package":"p","Test":"TestQuick","Output":"--- PASS: TestQuick (0.00s)\n"}
+{"Action":"output","Package":"p","Test":"TestQuick","Output":"panic: test timed out after 1s\n"}
+{"Action":"output","Package":"p","Test":"TestQuick","Output":"\t\tTestHangs (1s)\n"}
+{"Action":"pass","Package":"p","Test":"TestQuick"}
+{"Action":"fail","Package":"p"}`
+	var out strings.Builder
+	r := report{out: &out}
+	if err := r.read(strings.NewReader(events)); err == nil || !strings.Contains(out.String(), "TestHangs") {
+		t.Errorf("got the problem %v, and printed %q", err, &out)
+	}
+}
+
 func TestNoEventsAreNoSuccess(t *testing.T) {
 	r := report{out: t.Output()}
 	if err := r.read(strings.NewReader("flag provided but not defined\n")); err == nil {
