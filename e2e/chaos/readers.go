@@ -47,14 +47,16 @@ func (r *run) readers() ([]*reader, error) {
 	next := 0
 	plain := func(ctx context.Context, to *reader) error {
 		next++
+		// Switch nodes after a second, even if there is no fault. Closing the stream during a read would make net/http
+		// wait for a mutex, which stops the clock of the simulation.
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
 		s, err := r.cluster.nodes[next%len(r.cluster.nodes)].Stream(ctx, to.last)
 		if err != nil {
 			// The node is down. The next call tries the next node.
 			return nil
 		}
 		defer s.Close()
-		// Switch nodes after a second, even if there is no fault.
-		defer time.AfterFunc(time.Second, func() { s.Close() }).Stop()
 		for {
 			e, err := s.Next()
 			if err != nil {

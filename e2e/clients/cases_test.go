@@ -125,14 +125,15 @@ func (s *suite) start(d driver) {
 	s.kill = cancel
 	if d.command == nil {
 		in, calls := io.Pipe()
-		stdout, out := io.Pipe()
+		stdout, out, err := os.Pipe() // It has a buffer, because the decoder may leave the newline after a result unread.
+		must(s.t, err)
 		done := make(chan error, 1)
 		go func() { done <- errors.Join(drive(ctx, in, out), out.Close()) }()
 		s.calls, s.results = calls, json.NewDecoder(stdout)
 		s.t.Cleanup(func() {
 			calls.Close()
 			cancel()
-			must(s.t, <-done)
+			must(s.t, errors.Join(<-done, stdout.Close()))
 		})
 		return
 	}
