@@ -32,7 +32,7 @@ type key struct {
 
 // NewKey generates a key pair. It returns the text of the key file and the public key.
 func NewKey() (text, public string, err error) {
-	secret, err := age.GenerateX25519Identity()
+	secret, err := age.GenerateX25519Identity() //nolint:staticcheck // versions of age before 1.3 read only these keys
 	if err != nil {
 		return "", "", err
 	}
@@ -62,7 +62,7 @@ func (t Target) key() (*key, error) {
 				public = append(public, s.Recipient())
 			}
 		}
-	} else if public, err = age.ParseRecipients(bytes.NewReader(text)); err != nil {
+	} else if public, err = age.ParseRecipients(bytes.NewReader(text)); err != nil { //nolint:staticcheck // users have X25519 keys
 		return nil, fmt.Errorf("%s is not a key file: kissvdb backup keygen makes one", t.KeyFile)
 	}
 	if len(public) != 1 {

@@ -97,7 +97,7 @@ func (Keys) Read(ctx context.Context, c *client.Client) iter.Seq2[row.Row, error
 				// not exported.
 				continue
 			}
-			members := []row.Member{row.NewMember("key", row.Quote(item.Key)), row.NewMember("value", jsontext.Value(item.Value))}
+			members := []row.Member{row.NewMember("key", row.Quote(item.Key)), row.NewMember("value", item.Value)}
 			if !yield(row.Row{Members: appendExpiry(members, "expires_at_ms", item.Expires)}, err) {
 				return
 			}

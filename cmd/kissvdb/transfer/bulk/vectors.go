@@ -204,7 +204,7 @@ func (v *Vectors) Read(ctx context.Context, c *client.Client) iter.Seq2[row.Row,
 				first = false
 			}
 			if meta, ok := point.Meta.(json.RawMessage); ok && string(meta) != "null" {
-				r.Members = append(r.Members, row.NewMember("meta", jsontext.Value(meta)))
+				r.Members = append(r.Members, row.NewMember("meta", meta))
 			}
 			if !yield(r, err) {
 				return

@@ -55,11 +55,7 @@ type Cluster struct{ Client *client.Client }
 func (c Cluster) Query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error] {
 	return func(yield func([]jsontext.Value, error) bool) {
 		for r, err := range WithMaxTimeout(c.Client).QueryRows(ctx, sql) {
-			values := make([]jsontext.Value, len(r.Values))
-			for i, value := range r.Values {
-				values[i] = jsontext.Value(value)
-			}
-			if !yield(values, err) {
+			if !yield(r.Values, err) {
 				return
 			}
 		}
