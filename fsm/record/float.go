@@ -64,10 +64,16 @@ func FiniteVector(b []byte) bool {
 }
 
 // AppendFloat32 appends f as the shortest JSON number that reads back as the same
-// float32, like encoding/json. f must be finite.
+// float32, like encoding/json. f must be finite. The text is the same in every release, because an event has the same
+// bytes on every node.
 func AppendFloat32(dst []byte, f float32) []byte {
+	abs := math.Abs(float64(f))
+	if abs == 0x1p-12 {
+		// This number lies halfway between its two shortest texts. Go 1.26 chose the upper text, and later versions do not.
+		return strconv.AppendFloat(dst, math.Copysign(0.00024414063, float64(f)), 'f', -1, 64)
+	}
 	format := byte('f')
-	if abs := math.Abs(float64(f)); abs != 0 && (float32(abs) < 1e-6 || float32(abs) >= 1e21) {
+	if abs != 0 && (float32(abs) < 1e-6 || float32(abs) >= 1e21) {
 		format = 'e'
 	}
 	dst = strconv.AppendFloat(dst, float64(f), format, -1, 32)

@@ -2,6 +2,7 @@ package record_test
 
 import (
 	"encoding/json"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -49,6 +50,7 @@ func TestAppendFloat32(t *testing.T) {
 		0: "0", 1: "1", -1.5: "-1.5", 0.1: "0.1", 16777216: "16777216",
 		1e-6: "0.000001", 9.999999e-7: "9.999999e-7", -1e-7: "-1e-7", 1e-10: "1e-10",
 		1e20: "100000000000000000000", 1e21: "1e+21", 123e30: "1.23e+32",
+		0x1p-12: "0.00024414063", -0x1p-12: "-0.00024414063",
 		math.MaxFloat32: "3.4028235e+38", math.SmallestNonzeroFloat32: "1e-45",
 	} {
 		if got := string(record.AppendFloat32([]byte("x"), f)); got != "x"+want {
@@ -57,6 +59,18 @@ func TestAppendFloat32(t *testing.T) {
 	}
 	if got := string(record.AppendFloat32(nil, float32(math.Copysign(0, -1)))); got != "-0" {
 		t.Errorf("negative zero: %s", got)
+	}
+}
+
+// TestFloat32TextsNeverChange pins a checksum of the texts that version 0.9.0 writes, for a sample of numbers that
+// includes all powers of two. If it changes after an update of Go, fix the code, not the checksum.
+func TestFloat32TextsNeverChange(t *testing.T) {
+	var texts []byte
+	for bits := uint32(0); bits < math.Float32bits(math.MaxFloat32); bits += 1 << 14 {
+		texts = record.AppendFloat32(texts, math.Float32frombits(bits))
+	}
+	if got := crc32.ChecksumIEEE(texts); got != 0xab2172cb {
+		t.Errorf("the sum is %#x", got)
 	}
 }
 
@@ -75,7 +89,7 @@ func checkFloat32(t *testing.T, f float32) {
 	}
 	got := string(record.AppendFloat32(nil, f))
 	want, err := json.Marshal(f)
-	if err != nil || got != string(want) {
+	if err != nil || got != string(want) && math.Abs(float64(f)) != 0x1p-12 {
 		t.Fatalf("%#x: %s, encoding/json %s, %v", math.Float32bits(f), got, want, err)
 	}
 	back, err := strconv.ParseFloat(got, 32)
