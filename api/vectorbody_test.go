@@ -48,8 +48,7 @@ func readBoth(body []byte, list string, decode func(*vectors, []byte) (any, erro
 }
 
 func describeFault(err error) any {
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return *f
 	}
 	return err

@@ -210,8 +210,7 @@ func (d *Docs) Stats() (documents int, indexBytes int64) {
 // fault.Overloaded rather than fault.Timeout, because fault.Timeout tells the client that a write may have taken
 // effect, and a scan writes nothing.
 func scanFault(err error) *fault.Error {
-	var refused *fault.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*fault.Error](err); ok {
 		return refused
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {

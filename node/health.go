@@ -138,8 +138,7 @@ func (h *Health) checkStore() Check {
 // reasons that the function contested checks.
 func (h *Health) checkMember() Check {
 	c := Check{Name: "member", Warning: h.replica.Trouble()}
-	var removed *fault.Error
-	if errors.As(h.replica.Self.Removed(), &removed) {
+	if removed, ok := errors.AsType[*fault.Error](h.replica.Self.Removed()); ok {
 		c.Err = errors.New(removed.Message)
 	} else if err := contested(h.store, h.replica); err != nil {
 		c.Err = errors.New(err.Message)

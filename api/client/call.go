@@ -325,8 +325,7 @@ const (
 
 // next decides what to do after an attempt at e has failed.
 func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
-	var refused *Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*Error](err); ok {
 		return k.nextAfterResponse(e, refused)
 	}
 	if ctx.Err() != nil {

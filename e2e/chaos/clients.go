@@ -286,8 +286,7 @@ func checked(item harness.Item) check.Item {
 }
 
 func (d *httpClient) outcome(err error) (check.Outcome, error) {
-	var failure *harness.Failure
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*harness.Failure](err); ok {
 		return outcomeOf(failure.Status, err)
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
@@ -481,8 +480,7 @@ func (d goClient) outcome(err error) (check.Outcome, error) {
 	if errors.Is(err, client.ErrUnknownOutcome) {
 		return check.Unknown, nil
 	}
-	var refused *client.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*client.Error](err); ok {
 		return outcomeOf(refused.Status, err)
 	}
 	return check.Never, nil // the client guarantees that nothing was written

@@ -103,8 +103,7 @@ func (c *goDriver) credential(tokenFile string) string {
 func failure(err error) map[string]any {
 	reply := map[string]any{"error": "unreachable", "message": err.Error()}
 	reply["unknown"] = errors.Is(err, client.ErrUnknownOutcome)
-	var refused *client.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*client.Error](err); ok {
 		reply["error"], reply["status"] = refused.Code, refused.Status
 		if refused.Operation >= 0 {
 			reply["operation"] = refused.Operation

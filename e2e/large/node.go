@@ -51,8 +51,7 @@ func startNode(ctx context.Context, p *plan) (*node, error) {
 // docker runs docker with args and returns its output.
 func docker(args ...string) (string, error) {
 	out, err := exec.Command("docker", args...).Output()
-	var failed *exec.ExitError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("docker %s: %s", args[0], failed.Stderr)
 	}
 	return strings.TrimSpace(string(out)), err

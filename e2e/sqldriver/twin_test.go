@@ -59,8 +59,7 @@ func observe(t *testing.T, c *sql.Conn, text string, args []any) string {
 	if ours, ok := errors.AsType[*sqldriver.Error](err); ok {
 		return fmt.Sprint("error ", ours.ExtendedCode)
 	}
-	var code sqlite3.ExtendedErrorCode
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[sqlite3.ExtendedErrorCode](err); ok {
 		return fmt.Sprint("error ", int(code))
 	}
 	must(t, err)

@@ -30,8 +30,7 @@ func (c *conn) refusal(err error) *fault.Error {
 	if c.host.IOErr != nil {
 		return nil //nolint:nilerr // a failure of the machine is no refusal
 	}
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return f
 	}
 	var code sqlite3.ExtendedErrorCode
@@ -90,8 +89,7 @@ func (c *conn) isMalformed() (malformed bool) {
 // message returns SQLite's message without the driver's prefix.
 func message(err error, code sqlite3.ExtendedErrorCode) string {
 	text, general := code.Error(), code.Error()
-	var e *sqlite3.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*sqlite3.Error](err); ok {
 		text = e.Error()
 	}
 	if specific, ok := strings.CutPrefix(text, general+": "); ok {

@@ -103,8 +103,7 @@ func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool
 			if err == nil {
 				return !v.Leads
 			}
-			var f *fault.Error
-			if errors.As(err, &f) {
+			if _, ok := errors.AsType[*fault.Error](err); ok {
 				return true // The former leader is restarting, or has lost its data.
 			}
 		}

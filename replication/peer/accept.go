@@ -80,8 +80,7 @@ func (p *Port) serveConn(raw net.Conn) {
 	remote, err := p.acceptHandshake(c)
 	if err != nil {
 		_ = c.Close()
-		var refused *RefusedError
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*RefusedError](err); ok {
 			p.logRefusal(raw, refused)
 		} else {
 			p.logHandshakeAdvice(raw, err)

@@ -150,8 +150,7 @@ func (p *Port) Refusal(id string) *RefusedError {
 		r.mu.Lock()
 		err := r.err
 		r.mu.Unlock()
-		var refused *RefusedError
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*RefusedError](err); ok {
 			return refused
 		}
 	}

@@ -25,8 +25,7 @@ var errStopping = fault.New(fault.NoLeader, "this node is stopping")
 // asFault converts err to an error for the client, which says either that nothing was written or that the
 // outcome is unknown.
 func asFault(err error) *fault.Error {
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		switch f.Code {
 		case fault.NoLeader, fault.Overloaded, fault.InsufficientStorage:
 			return f

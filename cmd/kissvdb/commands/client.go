@@ -204,8 +204,7 @@ func (t *Target) dialTLS() (dialer, error) {
 		config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: true,
 			VerifyConnection: func(state tls.ConnectionState) error { return verify(state, host) }}
 		conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
-		var plain tls.RecordHeaderError
-		if errors.As(err, &plain) {
+		if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 			return nil, errors.New("the node does not speak HTTPS: " +
 				"ask it without --tls-ca (TLS_CA) and --tls-cert (TLS_CERT)")
 		}

@@ -44,8 +44,7 @@ func explain(err error) string {
 	if errors.Is(err, client.ErrTransactionEnded) {
 		return text + "; nothing of the transaction is written"
 	}
-	var refused *client.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*client.Error](err); ok {
 		if hint := hintFor(refused); hint != "" {
 			text += "; " + hint
 		}

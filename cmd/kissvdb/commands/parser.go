@@ -64,8 +64,7 @@ func toUsageError(err error) error {
 	if number, found := strings.CutPrefix(reason, "unknown flag -"); found && number[0] >= '0' && number[0] <= '9' {
 		reason = "write -- before an argument that begins with a minus"
 	}
-	var parsing *kong.ParseError
-	if errors.As(err, &parsing) {
+	if parsing, ok := errors.AsType[*kong.ParseError](err); ok {
 		command := "kissvdb"
 		// Point the user to the help of the selected command. For "serve", point to the top-level help
 		// instead, because the parser also selects "serve" when no command is given.
