@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from itertools import chain
-from typing import Any, NamedTuple, cast
+from typing import Any, List, NamedTuple, cast
 from uuid import UUID, uuid4
 
 from .arguments import Integer, Name, Number, Vector, narrows_fields
@@ -133,7 +133,7 @@ class Collection:
     memory: int = 0  #: approximate bytes of memory used on this node
 
 
-class Rows(list[dict[str, Any]]):
+class Rows(List[dict[str, Any]]):  # With list, the class would no longer be a Generic.
     """The rows of a query, as dicts by column name. If columns share a name, the last wins."""
 
     def __init__(self, rows: Iterable[dict[str, Any]] = (), columns: Iterable[str] = ()) -> None:
