@@ -11,15 +11,25 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness"
 )
 
-var last = flag.String("release", "", "the commit of the last release, which enables the tests that build earlier releases")
+var (
+	last      = flag.String("release", "", "the commit of the last release, which enables the tests that build earlier releases")
+	toolchain = flag.String("release-go", "", "the version of Go that builds earlier releases, such as go1.26.8, instead of the current version")
+)
 
 // Tree holds the directories with the source code and the built programs of one version.
 type Tree struct{ Source, Bin string }
 
 // Build builds the programs kissvdb and e2e/compose from the given source directory.
-func Build(t testing.TB, source string) Tree {
+func Build(t testing.TB, source string) Tree { return buildWith(t, source, "") }
+
+// buildWith is like Build, but uses the given version of Go, unless that is empty.
+func buildWith(t testing.TB, source, goVersion string) Tree {
 	v := Tree{source, t.TempDir()}
-	harness.Output(t, exec.Command("go", "-C", source, "build", "-o", v.Bin, "./cmd/kissvdb", "./e2e/compose"))
+	cmd := exec.Command("go", "-C", source, "build", "-o", v.Bin, "./cmd/kissvdb", "./e2e/compose")
+	if goVersion != "" {
+		cmd.Env = append(cmd.Environ(), "GOTOOLCHAIN="+goVersion)
+	}
+	harness.Output(t, cmd)
 	return v
 }
 
@@ -43,5 +53,5 @@ func BuildCommit(t testing.TB, commit string) Tree {
 	source := filepath.Join(harness.BuildDir(), commit) // With the same path, later tests find the build in Go's cache.
 	const extract = `mkdir -p "$1" && git -C "$2" archive "$0" | tar -x -C "$1"`
 	harness.Output(t, exec.Command("bash", "-o", "pipefail", "-c", extract, commit, source, harness.Root()))
-	return Build(t, source)
+	return buildWith(t, source, *toolchain)
 }
