@@ -15,7 +15,7 @@ import (
 // documents whose field is the array ["secret"]. There is one warning for each such field.
 func ruleWarnings(rule access.Rule) (warnings []string) {
 	e := exclusions{values: map[string][]string{}, arrays: map[string]bool{}}
-	e.visit("", json.RawMessage(rule.Where), false)
+	e.visit("", rule.Where, false)
 	for _, field := range slices.Sorted(maps.Keys(e.values)) {
 		if e.arrays[field] {
 			continue

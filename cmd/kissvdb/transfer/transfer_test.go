@@ -104,7 +104,7 @@ func TestKeys(t *testing.T) {
 	for i, value := range slices.Concat(scalars, texts) {
 		raw := json.RawMessage(value)
 		if i >= len(scalars) {
-			raw = json.RawMessage(row.Quote(value))
+			raw = row.Quote(value)
 		}
 		batch.Put(fmt.Sprint("k", i), raw)
 	}
