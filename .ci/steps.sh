@@ -59,9 +59,11 @@ thirdparty() {
 # The race detector leaves out the SQL engine: it is C translated to Go and would be ten times slower, and each
 # connection belongs to one goroutine at a time.
 race_flags=(-race -gcflags='github.com/ncruces/...=-race=false')
+# Code that is left out would call allocators that bypass the detector, which then takes reused memory for a race.
+race_experiment=nosizespecializedmalloc
 
 # race runs the short tests of packages with the race detector.
-race() { go test -vet=off "${race_flags[@]}" -short -count=1 "$@"; }
+race() { GOEXPERIMENT=$race_experiment go test -vet=off "${race_flags[@]}" -short -count=1 "$@"; }
 
 # fuzz_target runs one target. Minimization is limited, because minimizing the first new input would take all the time.
 fuzz_target() {
