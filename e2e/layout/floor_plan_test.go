@@ -189,7 +189,7 @@ var floorPlan = map[string][]string{
 		"fsm/event", "fsm/filter", "fsm/record", "fsm/state", "fsm/vector", "internal/fault",
 	},
 	"fsm/record": {"internal/chars", "internal/fault"},
-	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
+	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/chars", "internal/fault"},
 	"fsm/spill":  {"fsm/tree"},
 	"fsm/sqlite": {
 		"fsm/record", "fsm/sqlite/dbfile", "fsm/sqlite/engine", "fsm/sqlite/readergap", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax",

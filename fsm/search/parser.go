@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kissvdb/kissvdb/fsm/text"
+	"github.com/kissvdb/kissvdb/internal/chars"
 )
 
 // parser builds a Query from a text.
@@ -32,7 +33,7 @@ func isQuote(r rune) bool { return strings.ContainsRune(quotes, r) }
 func (p *parser) parse(input string) (rest string) {
 	input = strings.TrimLeftFunc(input, unicode.IsSpace)
 	rest, excluded := strings.CutPrefix(input, "-")
-	if first, _ := utf8.DecodeRuneInString(rest); !isQuote(first) && !unicode.In(first, unicode.L, unicode.N) {
+	if first, _ := utf8.DecodeRuneInString(rest); !isQuote(first) && !chars.In(first, unicode.L, unicode.N) {
 		// A minus sign excludes only a word or phrase that follows it directly, so "-" and "--flag" exclude
 		// nothing.
 		rest, excluded = input, false
@@ -83,7 +84,7 @@ func cutPart(input string) (bare, quoted, rest string) {
 		if unicode.IsSpace(r) {
 			return input[:i], "", input[i:]
 		}
-		if isQuote(r) && !unicode.IsDigit(previous) {
+		if isQuote(r) && !chars.In(previous, unicode.Nd) {
 			inside := input[i+utf8.RuneLen(r):]
 			if end := strings.IndexFunc(inside, isQuote); end >= 0 {
 				_, size := utf8.DecodeRuneInString(inside[end:])
@@ -118,7 +119,7 @@ func (p *parser) patterns(input string, literal bool, keep func(*text.Token) boo
 		if held.term != "" {
 			stem, starred := strings.CutSuffix(part, "*")
 			last, _ := utf8.DecodeLastRuneInString(stem)
-			held.prefix = starred && unicode.In(last, unicode.L, unicode.M, unicode.N)
+			held.prefix = starred && chars.In(last, unicode.L, unicode.M, unicode.N)
 			visit(held)
 		}
 	}

@@ -120,6 +120,10 @@ func TestQueries(t *testing.T) {
 			`"error in`: "1 0 3", `27" valve 24" pump`: "0 1", `"the v*"`: "1", `error -p*`: "1 3", "m*": "2 3", "m *": "", "E4712": "",
 			"erorr": "0 1 3", "pumps": "0", "pimp": "", `"erorr"`: "", "error -valvo": "0 1 3", `"pump" valve`: "0",
 		}},
+		// A letter and a digit of Unicode 16 are separators, also next to the operators.
+		{"", []string{"red pump", "red valve"}, map[string]string{
+			"red -\ua7ccpump": "0 1", "pu\ua7cc*": "", "\U00010d40\"pump red\"": "",
+		}},
 		{"", []string{"replication", "replicatoin", "duplication", "implications"}, map[string]string{
 			"replication": "0", "replicaton": "0 1", "reppllication": "0", "duplicatoin": "2 1", "dupliation": "2",
 		}},

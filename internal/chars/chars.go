@@ -1,5 +1,5 @@
-// Package chars treats characters by the tables of one fixed version of Unicode. Code that applies log entries uses it
-// instead of the standard library, whose tables follow the version of Go with which a node was built.
+// Package chars treats characters by the tables of one fixed version of Unicode. Code whose results must be equal on
+// all nodes uses it instead of the standard library, whose tables follow the version of Go with which a node was built.
 package chars
 
 import (
@@ -19,6 +19,9 @@ var assigned = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Ass
 
 // IsAssigned reports whether the fixed version has the character r.
 func IsAssigned(r rune) bool { return unicode.Is(assigned(), r) }
+
+// In is like unicode.In, but returns false for the characters of later versions.
+func In(r rune, ranges ...*unicode.RangeTable) bool { return unicode.In(r, ranges...) && IsAssigned(r) }
 
 // Quote is like strconv.Quote, but escapes all characters of later versions.
 func Quote(s string) string { return quote(s, assigned()) }
