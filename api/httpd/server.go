@@ -3,6 +3,7 @@
 package httpd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,6 +86,11 @@ func New(cfg Config) *Server {
 			// allows. TestWindows fails with a version of Go that enforces the limit.
 			MaxReceiveBufferPerConnection: maxStreams * window,
 		},
+		// With a client's priorities, one response could hold up the others until they are ended for lack of progress.
+		DisableClientPriority: true,
+		// Every value takes at least one byte, so only the size of a header is limited.
+		MaxHeaderValueCount: cmp.Or(cfg.MaxHeaderBytes, http.DefaultMaxHeaderBytes),
+
 		Handler:           cfg.Handler,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -17,6 +18,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
@@ -24,8 +28,10 @@ import (
 // preface begins an HTTP/2 connection, and includes an empty SETTINGS frame.
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-// fixture is a Server on a real socket. A request for /stream stays open; others get 200,
-// or 503 on a spare connection.
+const largeBody = 4 << 20
+
+// fixture is a Server on a real socket. A request for /stream stays open, and a request for /large gets a body of
+// largeBody bytes. Other requests get 200, or 503 on a spare connection.
 type fixture struct {
 	t       *testing.T
 	limiter *limiter
@@ -42,12 +48,15 @@ func newFixture(t *testing.T, maxConns, spareConns int) *fixture {
 		MaxConns: maxConns, SpareConns: spareConns, Logger: slog.New(slog.DiscardHandler),
 		ErrorResponse: func(*fault.Error) []byte { return nil },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if IsSpare(r) {
+			switch {
+			case IsSpare(r):
 				w.WriteHeader(http.StatusServiceUnavailable)
-			} else if r.URL.Path == "/stream" {
+			case r.URL.Path == "/stream":
 				Know(r)
 				http.NewResponseController(w).Flush()
 				<-r.Context().Done()
+			case r.URL.Path == "/large":
+				w.Write(make([]byte, largeBody))
 			}
 		}),
 	})
@@ -242,6 +251,62 @@ func TestReadsDoNotAllocate(t *testing.T) {
 	if allocs > 0 {
 		t.Errorf("a read allocates %v times", allocs)
 	}
+}
+
+// TestManyHeaders checks that only the size of a request's header is limited, and not the number of its lines.
+func TestManyHeaders(t *testing.T) {
+	t.Parallel()
+	c := newFixture(t, 0, 1).dial()
+	io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n"+strings.Repeat("Cookie: a=b\r\n", 2000)+"\r\n")
+	if res, err := http.ReadResponse(c.r, nil); err != nil || res.StatusCode != http.StatusOK {
+		t.Errorf("got %+v, %v; want status 200", res, err)
+	}
+}
+
+// TestResponsesTakeTurns checks that an urgent response does not hold up the other responses of an HTTP/2 connection.
+func TestResponsesTakeTurns(t *testing.T) {
+	t.Parallel()
+	c := newFixture(t, 0, 1).dial()
+	io.WriteString(c, preface)
+	framer := http2.NewFramer(c, c.r)
+	const urgent, other = 1, 3 // the ids of the streams
+	received := map[uint32]uint32{}
+	// receive sets the window of all streams, and reads frames until done returns true.
+	receive := func(window uint32, done func() bool) {
+		framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: window})
+		for !done() {
+			frame, err := framer.ReadFrame()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if header := frame.Header(); header.Type == http2.FrameData {
+				received[header.StreamID] += header.Length
+				framer.WriteWindowUpdate(0, header.Length)
+			}
+		}
+	}
+	framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+	requestLarge(framer, urgent, "u=0")
+	requestLarge(framer, other, "u=7")
+	// The first byte of a response shows that the rest is waiting to be sent.
+	receive(1, func() bool { return len(received) == 2 })
+	receive(largeBody, func() bool { return received[urgent] == largeBody })
+	if received[other] < largeBody/4 {
+		t.Errorf("when the urgent response ends, the other response has sent %d of %d bytes", received[other], largeBody)
+	}
+}
+
+// requestLarge sends a request for /large with a priority of RFC 9218.
+func requestLarge(framer *http2.Framer, stream uint32, priority string) {
+	var block bytes.Buffer
+	encoder := hpack.NewEncoder(&block)
+	for _, field := range []hpack.HeaderField{
+		{Name: ":method", Value: "GET"}, {Name: ":scheme", Value: "http"}, {Name: ":authority", Value: "x"},
+		{Name: ":path", Value: "/large"}, {Name: "priority", Value: priority},
+	} {
+		encoder.WriteField(field)
+	}
+	framer.WriteHeaders(http2.HeadersFrameParam{StreamID: stream, BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
 }
 
 // TestWindows checks the flow-control windows that a small node announces over HTTP/2. It is not parallel, because it
