@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -96,18 +98,17 @@ func encode(v any) ([]byte, error) {
 	return text, refuseStoreTime(text)
 }
 
-// marshal returns v as JSON without HTML escapes.
+// marshal is like json.Marshal, but adds no escapes for HTML or JavaScript. The strings in a json.RawMessage therefore
+// keep their bytes.
 func marshal(v any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
+	text, err := jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
+	if err != nil {
 		if refused, ok := errors.AsType[*Error](err); ok { // A MarshalJSON method has refused a value.
 			return nil, refused
 		}
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
+	return text, nil
 }
 
 // newRequest builds the HTTP request that sends r to the endpoint e.
