@@ -95,7 +95,7 @@ func printPassages(out *results.Printer, hits []client.PassageHit) error {
 		if hit.Similarity != nil {
 			facts += ", similarity " + formatScore(hit.Similarity, 3)
 		}
-		heading := fmt.Sprintf("%s (%s) %s", hit.ID, facts, hit.Doc)
+		heading := fmt.Sprintf("%s (%s) %s", hit.ID, facts, string(hit.Doc))
 		passage := strings.Join(strings.Fields(hit.Passage), " ")
 		_, err := fmt.Fprintf(out.Out, "%s\n  %s\n\n", results.Printable(heading), results.Printable(passage))
 		if err != nil {
