@@ -21,6 +21,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -139,7 +140,7 @@ func (f *gateway) open(t *testing.T) {
 	l, err := net.Listen("tcp", f.address)
 	must(t, err)
 	silent := log.New(io.Discard, "", 0)
-	proxy := &httputil.ReverseProxy{
+	proxy := testenv.WithWholeBody(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(f.member.URL, "http://")
 			f.locked(func() {
@@ -152,7 +153,7 @@ func (f *gateway) open(t *testing.T) {
 		ModifyResponse: f.observe,
 		ErrorHandler:   func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 		ErrorLog:       silent,
-	}
+	})
 	f.server = &http.Server{ErrorLog: silent, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if f.refuseAsOld(w, r) {
 			return

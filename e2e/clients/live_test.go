@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestSlowLoopSkipsForward checks that a client which drops a result, because its loop is behind, does not get an
@@ -34,9 +36,9 @@ func skipForward(t *testing.T, d driver) {
 	streaming, leader := s.nodes.find(t, "streaming"), s.nodes.find(t, "leader")
 	behind := s.nodes.all[slices.IndexFunc(s.nodes.all, func(g *gateway) bool { return g != streaming && g != leader })]
 	s.nodes.cluster.Partition(behind.member)
-	detour := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+	detour := testenv.WithWholeBody(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(behind.member.URL, "http://")
-	}}
+	}})
 	var diverted atomic.Bool
 	s.nodes.locked(func() {
 		s.nodes.intercept = func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // RoundRobin returns the URL of a proxy that sends each request to the next of the given URLs, until t ends.
@@ -22,24 +23,9 @@ func RoundRobin(t testing.TB, urls []string) string {
 		target, _ := url.Parse(urls[requests.Add(1)%uint64(len(urls))])
 		r.SetURL(target)
 	}}
-	server := httptest.NewServer(WithWholeBody(proxy))
+	server := httptest.NewServer(testenv.WithWholeBody(proxy))
 	t.Cleanup(server.Close)
 	return server.URL
-}
-
-// WithWholeBody reads the body of each request before it calls a proxy. A server closes the body when the response
-// begins. If the proxy had not seen the body's end by then, it would drop its connection to the node, and cut the
-// response off.
-func WithWholeBody(proxy http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		proxy.ServeHTTP(w, r)
-	})
 }
 
 // A Switch is a proxy that forwards to one node at a time. It replaces the node's address in responses
@@ -73,7 +59,7 @@ func StartSwitch(t *testing.T, to *Process) *Switch {
 		}
 		return nil
 	}
-	s.Server = httptest.NewUnstartedServer(proxy)
+	s.Server = httptest.NewUnstartedServer(testenv.WithWholeBody(proxy))
 	s.Start()
 	t.Cleanup(func() { s.Config.Close() })
 	return s

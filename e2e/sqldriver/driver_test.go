@@ -22,6 +22,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/api/client/sqldriver"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -304,7 +305,7 @@ func TestPoolReadsItsWrites(t *testing.T) {
 func TestDataSourceName(t *testing.T) {
 	target, err := url.Parse(serve(t))
 	must(t, err)
-	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy := testenv.WithWholeBody(httputil.NewSingleHostReverseProxy(target))
 	gateway := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer a+b&=" || r.URL.Path == "/v1/cluster" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -333,7 +334,7 @@ func TestDataSourceName(t *testing.T) {
 func TestDraftsOption(t *testing.T) {
 	target, err := url.Parse(serve(t))
 	must(t, err)
-	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy := testenv.WithWholeBody(httputil.NewSingleHostReverseProxy(target))
 	for options, want := range map[string]string{"": "allow", "?drafts=false": ""} {
 		var begun atomic.Bool
 		gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -24,6 +24,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/browser"
 	"github.com/kissvdb/kissvdb/e2e/harness/sets"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 var withFiles = flag.Bool("files", false, "also open uploaded files in Chromium")
@@ -128,7 +129,7 @@ func withoutSandbox(t *testing.T, node string) string {
 		}
 		return nil
 	}
-	front := httptest.NewServer(proxy)
+	front := httptest.NewServer(testenv.WithWholeBody(proxy))
 	t.Cleanup(front.Close)
 	return front.URL
 }

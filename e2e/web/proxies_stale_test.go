@@ -18,6 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/e2e/harness/wan"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // fronts starts a server in front of each node, and returns their URLs. The servers pass each request to
@@ -29,7 +30,7 @@ func fronts(t *testing.T, c *harness.Processes, serve func(w http.ResponseWriter
 		if err != nil {
 			t.Fatal(err)
 		}
-		node := httputil.NewSingleHostReverseProxy(to)
+		node := testenv.WithWholeBody(httputil.NewSingleHostReverseProxy(to))
 		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(w, r, node) }))
 		t.Cleanup(front.Close)
 		urls = append(urls, front.URL)
