@@ -230,6 +230,7 @@ func TestStuckFollowerIsRebuilt(t *testing.T) {
 		}
 		return nil
 	})
+	leader.OutrunFullDisks()
 	other.Stop()
 	command(leader, false, "keeps its data", "cluster", "rebuild", m.ID)
 	other.Restart()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/replication/consensus"
 )
 
 // MustSet writes a value through m, retrying until it is accepted, and returns the offset. The write must be
@@ -19,6 +20,16 @@ func (m *Member) MustSet(key, value string) uint64 {
 		return err
 	})
 	return offset
+}
+
+// OutrunFullDisks writes so much through m that a follower with a full disk stays behind. If such a follower has missed
+// only a little, it catches up whenever a new leader is elected.
+func (m *Member) OutrunFullDisks() {
+	m.t.Helper()
+	value := strings.Repeat("x", 32<<10)
+	for range consensus.MaxOpeningBytes/len(value) + 1 {
+		m.MustSet("filler", value)
+	}
 }
 
 // Expect checks that key has the given value on m, once m has applied offset.

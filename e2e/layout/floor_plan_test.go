@@ -131,7 +131,7 @@ var floorPlan = map[string][]string{
 	"e2e/crowd":          {"e2e/harness/backlog"},
 	"e2e/harness": {
 		"api", "api/client/clienttest", "e2e/harness/wan", "internal/ports", "internal/task", "internal/testenv", "node",
-		"node/embedding/embeddingtest",
+		"node/embedding/embeddingtest", "replication/consensus",
 	},
 	"e2e/harness/backlog":  {},
 	"e2e/harness/browser":  {"api/client/clienttest", "e2e/harness"},

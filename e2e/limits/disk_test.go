@@ -178,6 +178,7 @@ func TestFullFollower(t *testing.T) {
 		}
 		return nil
 	})
+	c.Leader().OutrunFullDisks()
 	after := c.Leader().MustSet("k", "after")
 	full.Expect("k", "before", before)
 	room[full.ID].Store(10 << 30)
