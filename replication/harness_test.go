@@ -176,21 +176,30 @@ func (c *testCluster) close() {
 	}
 }
 
+// leader waits until the leader of the latest term has committed its opening entry. A leader of an earlier term may not
+// have heard of its successor yet.
 func (c *testCluster) leader() *testNode {
 	c.t.Helper()
 	var leader *testNode
 	testenv.Eventually(c.t, "a leader", func() bool {
-		for _, n := range c.nodes {
-			if n.Replica != nil {
-				if _, ok := n.raft.Leadership.Leading(); ok {
-					leader = n
-					return true
-				}
-			}
-		}
-		return false
+		leader = c.latestElected()
+		return leader != nil && leader.raft.Leadership.Leads()
 	})
 	return leader
+}
+
+// latestElected returns the running node that has the role of the leader in the highest term, or nil if no node has it.
+func (c *testCluster) latestElected() (latest *testNode) {
+	var term uint64
+	for _, n := range c.nodes {
+		if n.Replica == nil {
+			continue
+		}
+		if status := n.Status(); status.Role == "leader" && status.Term > term {
+			latest, term = n, status.Term
+		}
+	}
+	return latest
 }
 
 func (c *testCluster) follower() *testNode {
