@@ -225,7 +225,9 @@ func TestStuckFollowerIsRebuilt(t *testing.T) {
 	full.Store(m.ID)
 	c.WaitFor("the follower to fall behind", func() error {
 		leader.MustSet("k", "v")
-		if ready, text := m.Ready(c.Context()); ready || !strings.Contains(text, "has not applied") {
+		// During an election, a node reports unapplied entries before it has noticed that its disk is full.
+		_, text := m.Ready(c.Context())
+		if !strings.Contains(text, "has not applied") || !strings.Contains(text, "1 MiB free") {
 			return harness.ErrNotYet
 		}
 		return nil

@@ -22,14 +22,21 @@ func (m *Member) MustSet(key, value string) uint64 {
 	return offset
 }
 
-// OutrunFullDisks writes so much through m that a follower with a full disk stays behind. If such a follower has missed
-// only a little, it catches up whenever a new leader is elected.
+// OutrunFullDisks writes an entry through m that is too large for any follower with a full disk, so that such a follower
+// stays behind. If the follower has missed only a little, it catches up whenever a new leader is elected.
 func (m *Member) OutrunFullDisks() {
 	m.t.Helper()
+	// One value cannot be that large, but an atomic batch is a single entry too.
 	value := strings.Repeat("x", 32<<10)
-	for range consensus.MaxOpeningBytes/len(value) + 1 {
-		m.MustSet("filler", value)
+	var puts []map[string]string
+	for i := range consensus.MaxOpeningBytes/len(value) + 1 {
+		puts = append(puts, map[string]string{"key": fmt.Sprint("filler", i), "value": value})
 	}
+	batch := map[string]any{"atomic": true, "operations": puts}
+	m.WaitFor("a large write through "+m.ID, func() error {
+		_, err := m.Do(m.Context(), http.MethodPost, "/v1/state/batch_put", batch, nil)
+		return err
+	})
 }
 
 // Expect checks that key has the given value on m, once m has applied offset.
