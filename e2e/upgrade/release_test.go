@@ -71,7 +71,8 @@ func TestRelease(t *testing.T) {
 // These tests start nodes in-process, so it merges the two source trees. The examples in docs belong to the clients, and
 // the clients keep their own version of the internal packages that they share with the nodes. The tests of 0.9.0 provoke
 // errors with values of 3 MB, which record format 16 stores, so they get values of 9 MB. They also predate Node.js 26,
-// whose dispatcher has another symbol, and Go 1.27, whose JSON decoder needs a pipe with a buffer.
+// whose dispatcher has another symbol, and Go 1.27, whose JSON decoder needs a pipe with a buffer. Their gateways get
+// testenv.WithWholeBody, so that they cut no live query off.
 func runClientTests(t *testing.T, clients, nodes release.Tree) {
 	const join = `cp -r "$1"/{go.mod,go.sum,api,e2e,fsm,internal,node,replication} "$2"
 		rm -r "$2"/{api/client,e2e/clients,e2e/sqldriver}
@@ -81,6 +82,8 @@ func runClientTests(t *testing.T, clients, nodes release.Tree) {
 		cp -r "$0/docs" "$2"
 		cp -r "$0"/e2e/{clients,sqldriver} "$2/e2e"
 		sed -i 's/stdout, out := io.Pipe()/stdout, out, _ := os.Pipe()/' "$2/e2e/clients/cases_test.go"
+		sed -i -e '/internal\/ports"$/{p;s/ports/testenv/}' -e 's/\(intercept(w, r, \)proxy)/\1testenv.WithWholeBody(proxy))/' \
+			-e 's/proxy\.ServeHTTP/testenv.WithWholeBody(proxy).ServeHTTP/' "$2/e2e/clients/gateway_test.go"
 		cp testdata/awaitleader_test.go "$2/e2e/clients"
 		mkdir "$2/internal/ofclients"
 		cp -r "$0"/internal/{quickjson,sqltext} "$2/internal/ofclients"
