@@ -13,6 +13,7 @@ import (
 func FuzzSplit(f *testing.F) {
 	f.Add("SELECT ';''' /* ; */, \"a;\", `b;`, [c;], ?1; -- ;\n;; SELECT last_insert_rowid ( )")
 	f.Add("create temp trigger t after insert on a begin select case when 1 then 2 end; end; WITH a AS (SELECT 1) DELETE FROM b")
+	f.Add("create temp trigger trigger after insert on a begin select 1; end; select 2")
 	f.Add("PRAGMA main.foreign_keys = 0; SELECT 'a")
 	f.Add(`ROLLBACK TRANSACTION t TO SAVEPOINT "a""b"; RELEASE [`)
 	f.Fuzz(func(t *testing.T, text string) {

@@ -45,6 +45,14 @@ func TestSplit(t *testing.T) {
 			[]string{"create /* ; */ temp trigger a after insert on t begin select 1; end", "SELECT 2"},
 		},
 		{"CREATE TABLE trigger_log(trigger); SELECT trigger FROM t; END;", []string{"CREATE TABLE trigger_log(trigger)", "SELECT trigger FROM t", "END"}},
+		{
+			"CREATE TRIGGER trigger AFTER INSERT ON t BEGIN SELECT 1; END; SELECT 2",
+			[]string{"CREATE TRIGGER trigger AFTER INSERT ON t BEGIN SELECT 1; END", "SELECT 2"},
+		},
+		{
+			`CREATE TRIGGER "a" AFTER INSERT ON trigger BEGIN SELECT 1; END; SELECT 2`,
+			[]string{`CREATE TRIGGER "a" AFTER INSERT ON trigger BEGIN SELECT 1; END`, "SELECT 2"},
+		},
 		{"BEGIN; COMMIT", []string{"BEGIN", "COMMIT"}},
 	} {
 		statements, err := syntax.Split(tc.script)

@@ -140,8 +140,9 @@ func (l *lexer) statement() (string, tokenKind) {
 		case tokenUnterminated:
 			return l.text[start:], kind
 		case tokenWord:
-			// Recognize CREATE [TEMP] TRIGGER, optionally preceded by EXPLAIN [QUERY PLAN].
-			if words++; words <= 6 && strings.EqualFold(text, "TRIGGER") {
+			// Recognize CREATE [TEMP] TRIGGER, optionally preceded by EXPLAIN [QUERY PLAN]. A later TRIGGER is a name.
+			words++
+			if !trigger && words <= 6 && strings.EqualFold(text, "TRIGGER") {
 				trigger = isCreate(l.text[start:end])
 			}
 		}
