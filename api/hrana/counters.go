@@ -50,7 +50,7 @@ func insertedRowID(st *statement, done *record.SQLResult) *int64 {
 		return nil
 	}
 	// A zero is a rowid only if the statement has certainly inserted a row. An upsert may have updated the row instead.
-	if done.LastInsertID == 0 && (done.RowsAffected == 0 || syntax.HasToken(string(st.SQL), "CONFLICT")) {
+	if done.LastInsertID == 0 && (done.RowsAffected == 0 || syntax.IsUpsert(string(st.SQL))) {
 		return nil
 	}
 	return &done.LastInsertID

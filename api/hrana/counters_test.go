@@ -96,6 +96,7 @@ func TestRowIDOfResult(t *testing.T) {
 		{"INSERT INTO t VALUES (8, 'd') ON CONFLICT DO UPDATE SET v = 'd'", `"8"`},
 		{"WITH a AS (SELECT 0) REPLACE INTO t SELECT *, 'e' FROM a", `"0"`},
 		{"CREATE TABLE u (a)", "null"},
+		{"REPLACE INTO t SELECT 0, 'e' AS conflict", `"0"`},
 		{"BEGIN", "null"},
 		{"INSERT INTO t VALUES (9, 'f')", `"9"`},
 		{"DELETE FROM t", "null"},

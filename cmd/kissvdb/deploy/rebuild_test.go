@@ -324,7 +324,14 @@ func TestRestoredValues(t *testing.T) {
 		"replaced":       {script: rebuild + "REPLACE" + keys, refusal: "loses values of k (x)"},
 		"narrow backup":  {script: "CREATE TABLE b AS SELECT id, p FROM k;" + rebuildP + "REPLACE" + keys, refusal: "loses values of k (x)"},
 		"replaced later": {script: rebuild + nextDeployment + "REPLACE" + keys, refusal: "loses values of k (x)"},
+		"column named do": {
+			script: "ALTER TABLE k ADD do;" + nextDeployment + rebuild + "REPLACE INTO k (id, p, do) SELECT id, p, do FROM b", refusal: "loses values of k (x)",
+		},
 
+		"column named with": {
+			script: "ALTER TABLE k ADD with;" + nextDeployment + rebuild + "REPLACE INTO k (id, p, with, x) SELECT id, p, with, upper(x) FROM b",
+			rows:   `[5,1,"A",null] [6,2,"B",null]`,
+		},
 		"complete":  {script: rebuild + "INSERT INTO k (x, id, p) SELECT x, id, p FROM b", rows: same},
 		"converted": {script: rebuild + "INSERT OR IGNORE INTO k SELECT id, p, upper(x) FROM b", rows: upper},
 		"alias": {

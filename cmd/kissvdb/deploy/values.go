@@ -185,7 +185,7 @@ func (s *step) targets() (names []string) {
 		switch word := syntax.FoldName(token); {
 		case !afterInto:
 			afterInto = word == "into"
-		case word == ")" || word == "select" || word == "values" || word == "with":
+		case word == ")" || word == "select" || word == "values" || word == "with" && !inList:
 			return names
 		case word == "(":
 			inList = true
@@ -198,7 +198,7 @@ func (s *step) targets() (names []string) {
 
 // replaces reports whether s puts new rows in the place of conflicting rows, unlike an upsert, which keeps their other
 // values.
-func (s *step) replaces() bool { return s.Overwrites && !syntax.HasToken(s.sql, "DO") }
+func (s *step) replaces() bool { return s.Overwrites && !syntax.IsUpsert(s.sql) }
 
 // saveColumns copies some columns of a query into a temporary table, and returns its name.
 func (g *migrator) saveColumns(ctx context.Context, columns []column, rows string) (string, error) {

@@ -52,6 +52,18 @@ func Tokens(sql string) iter.Seq[string] {
 // TokenName returns the folded name that a token stands for if it is used as a name.
 func TokenName(token string) string { return FoldName(unescaped(token)) }
 
+// IsUpsert reports whether an INSERT has a clause ON CONFLICT. Each such clause has DO UPDATE or DO NOTHING, whereas DO
+// and CONFLICT alone may be names.
+func IsUpsert(sql string) bool {
+	s := NewScanner(sql)
+	for token := s.Next(); token != ""; token = s.Next() {
+		if strings.EqualFold(token, "DO") && (s.Accept("UPDATE") || s.Accept("NOTHING")) {
+			return true
+		}
+	}
+	return false
+}
+
 // HasToken reports whether sql contains the given token, ignoring case.
 func HasToken(sql, want string) bool {
 	for token := range Tokens(sql) {
