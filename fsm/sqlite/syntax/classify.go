@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
@@ -189,7 +190,9 @@ func (l *lexer) countersSetAfterWith() Counters {
 		case ")":
 			depth--
 			ahead := *l
-			if _, verb := ahead.next(); depth == 0 && countersSet(verb) != 0 {
+			_, verb := ahead.next()
+			isAlias := strings.EqualFold(verb, "REPLACE") && !ahead.accept("INTO")
+			if depth == 0 && !isAlias && countersSet(verb) != 0 {
 				return countersSet(verb)
 			}
 		}

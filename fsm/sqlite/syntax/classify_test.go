@@ -41,3 +41,15 @@ func TestTransactionControl(t *testing.T) {
 		}
 	}
 }
+
+// TestVerbAfterWith checks that only the verb REPLACE makes a statement a write, and not an alias with that name.
+func TestVerbAfterWith(t *testing.T) {
+	for sql, want := range map[string]Verb{
+		"WITH a AS (SELECT 1) SELECT count(*) replace FROM a": VerbRead,
+		"WITH a AS (SELECT 1) REPLACE INTO t SELECT * FROM a": VerbWrite,
+	} {
+		if c, err := Classify(sql); c.Verb != want || err != nil {
+			t.Errorf("%s: got %v, %v, want %v", sql, c.Verb, err, want)
+		}
+	}
+}
