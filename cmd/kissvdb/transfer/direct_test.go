@@ -231,6 +231,21 @@ func TestFailedCopyOfNewTable(t *testing.T) {
 	}
 }
 
+// TestFailedCopyOfColumn checks that a large script keeps a column whose values it has failed to copy, even if the column's
+// name is also a kind of object.
+func TestFailedCopyOfColumn(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	for _, name := range []string{"kind", "trigger", "view"} {
+		mustRun(t, c, fmt.Sprintf("CREATE TABLE t (id, %s); INSERT INTO t VALUES (1, NULL); CREATE TABLE log (x NOT NULL)", name))
+		script := fmt.Sprintf("INSERT INTO log SELECT %[1]s FROM t; ALTER TABLE t DROP %[1]s;", name)
+		if _, report := importText(t, c, "sql", "a.sql", script, Import{limits: inSteps}); !mentions(report, "NOT NULL") {
+			t.Errorf("%s: the report is %q", name, report)
+		}
+		mustRun(t, c, fmt.Sprintf("UPDATE t SET %s = 1; DROP TABLE t; DROP TABLE log", name))
+	}
+}
+
 // TestInterruptedRebuild interrupts a rebuild at each of its requests, and then runs it again.
 func TestInterruptedRebuild(t *testing.T) {
 	t.Parallel()

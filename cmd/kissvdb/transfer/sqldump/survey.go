@@ -43,7 +43,9 @@ func effectsOf(sql string) (e effects) {
 			deleteTrigger = true
 		case before == "delete" && (word == "cascade" || word == "set"):
 			e.onDelete = true
-		case before == "drop" && word != "index" && word != "view" && word != "trigger":
+		case last[0] == "" && before == "drop" && (word == "index" || word == "view" || word == "trigger"):
+			// These objects hold no rows. After ALTER TABLE, such a word is the name of a column.
+		case before == "drop":
 			e.deletes = true
 			e.drops = word == "table"
 		case before == "replace" && (word == "into" || last[0] == "conflict" || last[0] == "or" && word != "("):
