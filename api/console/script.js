@@ -99,9 +99,13 @@ export function setsReferences(text) {
  * @property {string[]} sources the tables from which an INSERT or a CREATE TABLE fills it, and perhaps some other names
  */
 
+/** Reports whether IF [NOT] EXISTS begins at an index. IF alone may be a name.
+ *  @type {(tokens: string[], i: number) => boolean} */
+const beginsIfExists = (tokens, i) => tokens[i] === 'if' && tokens[tokens[i + 1] === 'not' ? i + 2 : i + 1] === 'exists';
+
 /** @type {(tokens: string[]) => TableChange} */
 export function tableChange(tokens) {
-  const words = tokens.filter(token => !['if', 'not', 'exists'].includes(token));
+  const words = tokens.filter((token, i) => !['not', 'exists'].includes(token) && !beginsIfExists(tokens, i));
   const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
   const [first] = outline(tokens);
   // Both words are reserved, so they also mark a copy that has a syntax error.

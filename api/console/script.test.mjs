@@ -64,6 +64,8 @@ for (const [sql, want] of Object.entries({
   'INSERT INTO k SELECT * FROM k': ['fill', 'k', ''],
   'ALTER TABLE [k] RENAME TO `old`': ['rename', 'k', 'old'],
   'DROP TABLE IF EXISTS main.k': ['drop', 'k', ''],
+  'DROP TABLE IF EXISTS if': ['drop', 'if', ''],
+  'INSERT INTO copy SELECT * FROM if NOT INDEXED': ['fill', 'copy', '', 'if'],
 })) {
   const [{ tokens }] = statements(sql), { verb, name, newName, sources } = tableChange(tokens);
   deepEqual([sql, verb, name, newName, ...sources], [sql, ...want]);

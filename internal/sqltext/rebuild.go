@@ -184,8 +184,11 @@ func (s *Statement) precedesTable(i int) bool {
 
 // tableAt returns the name that begins at token i, without its schema and without IF [NOT] EXISTS.
 func (s *Statement) tableAt(i int) string {
-	for slices.Contains([]string{"IF", "NOT", "EXISTS"}, s.Word(i)) {
-		i++
+	switch {
+	case s.Word(i) == "IF" && s.Word(i+1) == "EXISTS":
+		i += 2
+	case s.Word(i) == "IF" && s.Word(i+1) == "NOT" && s.Word(i+2) == "EXISTS":
+		i += 3
 	}
 	if s.Word(i+1) == "." {
 		i += 2

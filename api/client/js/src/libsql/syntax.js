@@ -105,11 +105,15 @@ function createsTableFromQuery(tokens) {
 /** @param {string} token */
 export const unquote = token => (/^['"`[]/.test(token) ? token.slice(1, -1).replaceAll('""', '"') : token);
 
+/** Reports whether IF [NOT] EXISTS begins at an index. IF alone may be a name.
+ *  @type {(tokens: string[], i: number) => boolean} */
+const beginsIfExists = (tokens, i) => tokens[i] === 'IF' && tokens[tokens[i + 1] === 'NOT' ? i + 2 : i + 1] === 'EXISTS';
+
 /** Describes a write that creates, fills, renames or drops a table. For any other write, all parts are empty.
  *  @param {{words: string[], body: {sql: string}}} write */
 export function parseChange({ words: [verb], body: { sql } }) {
   const tokens = /\b(TABLE|FROM)\b/i.test(sql) ? new Lexer(sql).rest() : [];
-  const words = tokens.filter(token => !['IF', 'NOT', 'EXISTS', ';'].includes(token));
+  const words = tokens.filter((token, i) => !['NOT', 'EXISTS', ';'].includes(token) && !beginsIfExists(tokens, i));
   const nameAt = (/** @type {number} */ i) => unquote(words[words[i + 1] === '.' ? i + 2 : i] ?? '');
   const start = INSERT_VERBS.includes(verb) ? words.indexOf('INTO') : words.slice(0, 3).indexOf('TABLE');
   if (start < 0) return { verb: '', name: '', newName: '', sources: [], ifExists: false };
@@ -121,7 +125,7 @@ export function parseChange({ words: [verb], body: { sql } }) {
     if (['FROM', 'SELECT', 'VALUES', 'WHERE', 'GROUP', 'ORDER'].includes(word)) inFrom[0] = word === 'FROM';
     return inFrom[0] && BEFORE_TABLE.includes(word) ? [nameAt(i + 1)] : [];
   });
-  return { verb, name: nameAt(start + 1), newName, sources, ifExists: tokens[2] === 'IF' };
+  return { verb, name: nameAt(start + 1), newName, sources, ifExists: beginsIfExists(tokens, 2) };
 }
 
 /** Splits a script into its statements. A trigger contains semicolons, and ends with `; END`.

@@ -134,6 +134,7 @@ def _sources(words: list[str]) -> Iterator[str]:
 
 def _name_at(start: int, words: list[str]) -> str:
     """Return the name that begins at an index, without its schema and without IF [NOT] EXISTS."""
-    rest = (word for word in words[start : start + 6] if word not in ("IF", "NOT", "EXISTS"))
-    first, mark, second, *_ = (*rest, "", "", "")
+    match words[start : start + 6]:
+        case ["IF", "NOT", "EXISTS", *rest] | ["IF", "EXISTS", *rest] | [*rest]:
+            first, mark, second, *_ = (*rest, "", "", "")
     return unquote(second if mark == "." else first)
