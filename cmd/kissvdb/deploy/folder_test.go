@@ -147,3 +147,24 @@ func TestBaselineComparison(t *testing.T) {
 	db.deploy(files{first: respell.Replace(schema)})
 	db.expectWarnings()
 }
+
+// TestBaselineWithKeywordsAsNames checks that a name is not compared as if it began a clause.
+func TestBaselineWithKeywordsAsNames(t *testing.T) {
+	var inline, separate string
+	for i, name := range []string{
+		"conflict", "deferred", "stored", "strict", "without", `"check"`, `"as"`, `"collate"`, `"autoincrement"`, `"("`,
+	} {
+		table := fmt.Sprintf("CREATE TABLE t%d (%s INT", i, name)
+		rest := fmt.Sprintf("k PRIMARY KEY ON CONFLICT IGNORE, g AS (%s + 1)", name)
+		inline += fmt.Sprintf("%s UNIQUE, %s) WITHOUT ROWID;", table, rest)
+		separate += fmt.Sprintf("%s, %s, UNIQUE (%s)) WITHOUT ROWID;", table, rest, name)
+	}
+	db := start(t)
+	db.run(inline)
+	db.options.Baseline = first
+	for _, part := range []string{"ON CONFLICT IGNORE", "+ 1", "WITHOUT ROWID"} {
+		db.refuse(files{first: strings.Replace(separate, part, "", 1)}, "the schema differs")
+	}
+	db.deploy(files{first: separate})
+	db.expectWarnings()
+}

@@ -72,7 +72,7 @@ func newOutline(rows []factRow) outline {
 	for _, row := range rows {
 		table, words := syntax.FoldName(row.Table), plainWords(row.SQL, names)
 		if row.Fact == "table" {
-			o[table] = append(o[table], tableClauses(words)...)
+			o[table] = append(o[table], tableClauses(row.SQL, words)...)
 		} else {
 			o[table] = append(o[table], strings.TrimSpace(syntax.FoldName(row.Fact)+" "+strings.Join(words, " ")))
 		}
@@ -93,52 +93,59 @@ func plainWords(sql string, names map[string]bool) (words []string) {
 	return words
 }
 
-// tableClauses returns the clauses of a CREATE TABLE statement that no pragma shows.
-func tableClauses(words []string) (clauses []string) {
+// tableClauses returns the clauses of a CREATE TABLE statement that no pragma shows. words are the statement's
+// plainWords. Some keywords are also valid names without quotes, so they count only in the place of their clause.
+func tableClauses(sql string, words []string) (clauses []string) {
+	var tokens []string // Unlike words, tokens keep their quotes, so a quoted name never equals a keyword.
+	for token := range syntax.Tokens(sql) {
+		tokens = append(tokens, syntax.FoldName(token))
+	}
 	var column string // the first word of the current column or constraint
+	var previous string
 	depth := 0
-	for i, word := range words {
-		rest := words[i:]
-		if depth == 1 && (words[i-1] == "(" || words[i-1] == ",") {
-			column = word
+	for i, token := range tokens {
+		if depth == 1 && (previous == "(" || previous == ",") {
+			column = words[i]
 		}
-		switch word {
-		case "(":
+		switch {
+		case token == "(":
 			depth++
-		case ")":
+		case token == ")":
 			depth--
-		case "check":
-			clauses = append(clauses, throughGroup(rest))
-		case "as":
-			if depth == 1 {
-				clauses = append(clauses, column+" "+throughGroup(rest))
-			}
-		case "collate", "conflict":
-			clauses = append(clauses, column+" "+strings.Join(rest[:min(2, len(rest))], " "))
-		case "autoincrement", "deferred", "stored", "strict":
-			clauses = append(clauses, word)
-		case "without":
+		case token == "check":
+			clauses = append(clauses, strings.Join(words[i:groupEnd(tokens, i+1)], " "))
+		case token == "as" && depth == 1:
+			clauses = append(clauses, column+" "+strings.Join(words[i:groupEnd(tokens, i+1)], " "))
+		case previous == "collate", previous == "conflict" && tokens[i-2] == "on":
+			clauses = append(clauses, column+" "+previous+" "+words[i])
+		case token == "autoincrement",
+			token == "deferred" && previous == "initially",
+			token == "stored" && previous == ")",
+			token == "strict" && depth == 0:
+			clauses = append(clauses, token)
+		case token == "without" && depth == 0:
 			clauses = append(clauses, "without rowid")
 		}
+		previous = token
 	}
 	return clauses
 }
 
-// throughGroup joins the first word with the parenthesized group that follows it.
-func throughGroup(words []string) string {
+// groupEnd returns the index that follows the parenthesized group which begins at the index start.
+func groupEnd(tokens []string, start int) int {
 	depth := 0
-	for i, word := range words {
-		switch word {
+	for i := start; i < len(tokens); i++ {
+		switch tokens[i] {
 		case "(":
 			depth++
 		case ")":
 			depth--
 		}
-		if i > 0 && depth <= 0 {
-			return strings.Join(words[:i+1], " ")
+		if depth == 0 {
+			return i + 1
 		}
 	}
-	return strings.Join(words, " ")
+	return len(tokens)
 }
 
 // bookkeeping matches the names of the tables in which this command and other tools keep their state.
