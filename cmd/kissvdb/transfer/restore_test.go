@@ -275,3 +275,15 @@ func TestCopiesSkipReservedNames(t *testing.T) {
 	}
 	expectText(t, exported, `"_kissvdb.x""mine"`)
 }
+
+// TestRestoreWithoutCounter restores rows into a table that has lost AUTOINCREMENT, but still mentions it.
+func TestRestoreWithoutCounter(t *testing.T) {
+	t.Parallel()
+	from, to := startSQL(t), startSQL(t)
+	mustRun(t, from, "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (7)")
+	mustRun(t, to, "CREATE TABLE t (id INTEGER PRIMARY KEY /* needs no AUTOINCREMENT */)")
+	withBackup(t, from, func(restore func(context.Context, partial.Restore, string) string) {
+		expectText(t, restore(t.Context(), partial.Restore{Client: to}, "sql/t"), "sql/t 1+0")
+		expectText(t, selectText(t, to, "SELECT id FROM t"), "[7]")
+	})
+}

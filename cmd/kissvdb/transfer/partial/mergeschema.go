@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -170,7 +169,7 @@ func (m *merge) frame(names ...string) func(context.Context) (before, after []cl
 		}
 		for _, obj := range m.objects {
 			existing := cmp.Or(sqldb.FindObject(target, obj), &obj)
-			if obj.Kind == "table" && row.HasName(names, obj.Name) && autoincrement.MatchString(existing.SQL) {
+			if obj.Kind == "table" && row.HasName(names, obj.Name) && syntax.HasToken(existing.SQL, "AUTOINCREMENT") {
 				before = append(before, m.raiseSequence(ctx, obj.NameInFile(), existing.Name)...)
 			}
 		}
@@ -193,8 +192,6 @@ func (c objectChange) statements() (all []client.Statement) {
 	}
 	return all
 }
-
-var autoincrement = regexp.MustCompile(`(?i)\bAUTOINCREMENT\b`)
 
 // raiseSequence returns the statements that raise a table's AUTOINCREMENT counter in the cluster to at
 // least its value in the file, so that no id is reused. table is the name in the file, and target is the
