@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
@@ -234,4 +235,23 @@ func TestSQLClientsAreIsolated(t *testing.T) {
 	wg.Wait()
 	// A query whose client has disconnected ends, and releases its slot.
 	testenv.Until(t, func() bool { return strings.Contains(f.get("/v1/metrics").body, "\nkissvdb_sql_queries_running 0\n") })
+}
+
+// TestVerticalTabIsSpace checks that a vertical tab does not hide the kind of a statement. If it hid an EXPLAIN in a
+// write, the result would have operands that differ between nodes, and the followers would halt.
+func TestVerticalTabIsSpace(t *testing.T) {
+	t.Parallel()
+	f := newOrdersFixture(t)
+	admin := headers{"X-API-Key": signingKey}
+	const explain = `"sql":" \u000bEXPLAIN DELETE FROM orders"`
+	f.do("POST", queryPath, "{"+explain+"}", admin).has(t, 200, `"opcode"`)
+	f.do("POST", execPath, "{"+explain+"}", admin).has(t, 400, "only reads")
+	f.do("POST", execPath, `{"statements":[{`+explain+`}]}`, admin).has(t, 400, "only reads")
+	f.do("POST", "/v1/tx", `{"operations":[{"op":"sql.exec",`+explain+`}]}`, admin).has(t, 400, "only reads")
+
+	const script = "SELECT 1; \vALTER TABLE orders ADD amount CHECK (amount > 0); \v"
+	f.do("POST", execPath, script, admin.with("Content-Type", "application/sql")).has(t, 200, "")
+
+	listed := customer(t, 8, func(c *access.Claims) { c.SQL.Statements["list"] = " \vSELECT item FROM orders" })
+	f.do("POST", queryPath, `{"sql":"CALL list"}`, listed).has(t, 200, "hidden")
 }
