@@ -159,6 +159,8 @@ func TestBaselineWithKeywordsAsNames(t *testing.T) {
 		inline += fmt.Sprintf("%s UNIQUE, %s) WITHOUT ROWID;", table, rest)
 		separate += fmt.Sprintf("%s, %s, UNIQUE (%s)) WITHOUT ROWID;", table, rest, name)
 	}
+	inline += `CREATE TABLE strict (a INT); CREATE TABLE "without" (a INT, g AS (a) STORED);`
+	separate += "CREATE TABLE [strict] (a INT); CREATE TABLE without (a INT, g AS (a) \vSTORED);"
 	db := start(t)
 	db.run(inline)
 	db.options.Baseline = first

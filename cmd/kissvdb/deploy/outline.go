@@ -96,7 +96,8 @@ func plainWords(sql string, names map[string]bool) (words []string) {
 // tableClauses returns the clauses of a CREATE TABLE statement that no pragma shows. words are the statement's
 // plainWords. Some keywords are also valid names without quotes, so they count only in the place of their clause.
 func tableClauses(sql string, words []string) (clauses []string) {
-	var tokens []string // Unlike words, tokens keep their quotes, so a quoted name never equals a keyword.
+	// tokens has the same indexes as words. It keeps the quotes of names, so a quoted name never equals a keyword.
+	var tokens []string
 	for token := range syntax.Tokens(sql) {
 		tokens = append(tokens, syntax.FoldName(token))
 	}
@@ -104,6 +105,7 @@ func tableClauses(sql string, words []string) (clauses []string) {
 	var previous string
 	depth := 0
 	for i, token := range tokens {
+		isOption := depth == 0 && previous != "table"
 		if depth == 1 && (previous == "(" || previous == ",") {
 			column = words[i]
 		}
@@ -121,9 +123,9 @@ func tableClauses(sql string, words []string) (clauses []string) {
 		case token == "autoincrement",
 			token == "deferred" && previous == "initially",
 			token == "stored" && previous == ")",
-			token == "strict" && depth == 0:
+			token == "strict" && isOption:
 			clauses = append(clauses, token)
-		case token == "without" && depth == 0:
+		case token == "without" && isOption:
 			clauses = append(clauses, "without rowid")
 		}
 		previous = token
