@@ -6,7 +6,7 @@ import (
 )
 
 // A Scanner reads the tokens of a text, without space and comments. A copy of a Scanner continues independently, and
-// so serves to look ahead.
+// so serves to look ahead. Scanner and Tokens call NormalizeSpace, so apply must not use them for released formats.
 type Scanner struct{ l lexer }
 
 // NewScanner returns a Scanner at the start of sql.

@@ -9,8 +9,8 @@ import (
 // spaces has the characters with which white space can begin.
 const spaces = " \t\r\n\f"
 
-// NormalizeSpace replaces each vertical tab that SQLite reads as white space with a space. The length of sql and all its
-// tokens stay the same.
+// NormalizeSpace replaces each vertical tab that SQLite reads as white space with a space. The length of sql stays the
+// same, and so do the tokens that SQLite finds in it.
 //
 // SQLite accepts a vertical tab after other white space, but the lexer returns it as a token, which would hide the kind of a
 // statement. The lexer cannot change, because apply uses it for the records of released formats. A client's text must
