@@ -78,7 +78,8 @@ function unquote(name) {
  *  @type {(tokens: string[]) => {name: string, on: boolean}} */
 export function setting(tokens) {
   const rest = tokens[0] === 'pragma' ? tokens.slice(tokens[2] === '.' ? 3 : 1) : [];
-  const [name, , value] = rest.filter(token => token !== '+').map(unquote);
+  // A value may follow a second equals sign, and a plus sign.
+  const [name, , value] = rest.filter((token, i) => i < 2 || !['=', '+'].includes(token)).map(unquote);
   if (value === undefined) return { name: '', on: false };
   const number = /^\d/.test(value) ? parseInt(value) : 0;
   return { name, on: ['on', 'yes', 'true'].includes(value) || (number > 0 && number < 2 ** 31) };

@@ -13,11 +13,14 @@ func (s *Statement) Pragma() (name, value string, set bool) {
 	if s.Word(2) == "." {
 		i = 3
 	}
-	value = s.name(i + 2)
-	if value == "+" {
-		value = s.name(i + 3)
+	at := i + 2
+	if s.Word(at) == "=" { // SQLite reads == as =.
+		at++
 	}
-	return strings.ToLower(s.name(i)), value, len(s.Tokens) > i+2
+	if s.Word(at) == "+" {
+		at++
+	}
+	return strings.ToLower(s.name(i)), s.name(at), len(s.Tokens) > i+2
 }
 
 var leadingInteger = regexp.MustCompile(`^(?:0X([0-9A-F]+)|[0-9]+)`)

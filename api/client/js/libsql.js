@@ -292,7 +292,7 @@ const STORED_PRAGMAS = ['USER_VERSION', 'APPLICATION_ID'];
  *  @type {(words: string[]) => {name: string, value: string}} */
 function parsePragma(words) {
   const [name = '', mark, ...rest] = words.slice(words[2] === '.' ? 3 : 1);
-  const value = rest.filter(word => word !== ')' && word !== '+').map(unquote).join('');
+  const value = rest.filter(word => !['=', '+', ')'].includes(word)).map(unquote).join('');
   return { name: unquote(name), value: mark === '=' || mark === '(' ? value || '0' : '' };
 }
 

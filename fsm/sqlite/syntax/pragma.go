@@ -18,20 +18,34 @@ func parsePragma(sql string) (name, value string) {
 // pragma parses the text after the keyword PRAGMA. value is empty only if the pragma has no value. An empty
 // quoted string is returned as "0", which is how SQLite interprets it.
 func (l *lexer) pragma() (name, value string) {
+	name, mark := l.pragmaName()
+	if mark == "=" && strings.HasPrefix(l.text[l.at:], "=") {
+		l.at++ // SQLite reads == as =.
+	}
+	return name, l.pragmaValue(mark)
+}
+
+// pragmaName consumes the name of a pragma and the token that follows it. The name is in lower case.
+func (l *lexer) pragmaName() (name, mark string) {
 	_, name = l.next()
-	_, mark := l.next()
+	_, mark = l.next()
 	if mark == "." { // the first name was the schema
 		_, name = l.next()
 		_, mark = l.next()
 	}
-	if mark == "=" || mark == "(" {
-		if _, value = l.next(); value == "-" || value == "+" {
-			_, number := l.next()
-			value += number
-		}
-		value = cmp.Or(Unquoted(value), "0")
+	return strings.ToLower(Unquoted(name)), mark
+}
+
+// pragmaValue consumes the value that mark begins, if any, and returns it in lower case.
+func (l *lexer) pragmaValue(mark string) (value string) {
+	if mark != "=" && mark != "(" {
+		return ""
 	}
-	return strings.ToLower(Unquoted(name)), strings.ToLower(value)
+	if _, value = l.next(); value == "-" || value == "+" {
+		_, number := l.next()
+		value += number
+	}
+	return strings.ToLower(cmp.Or(Unquoted(value), "0"))
 }
 
 // SetsPragma reports whether any statement in sql, including an EXPLAIN, assigns a value to the named
@@ -51,10 +65,12 @@ func SetsPragma(sql, name string) bool {
 }
 
 // KeepsOrphans reports whether sql is PRAGMA foreign_keys=UNCHECKED, which SQLite itself treats like OFF. Apply
-// depends on the result, which therefore must not change.
+// depends on the result, which therefore must not change. In particular, it is false for the spelling ==UNCHECKED.
 func KeepsOrphans(sql string) bool {
-	name, value := parsePragma(sql)
-	return name == "foreign_keys" && value == "unchecked"
+	l := lexer{text: sql}
+	l.next()
+	name, mark := l.pragmaName()
+	return name == "foreign_keys" && l.pragmaValue(mark) == "unchecked"
 }
 
 // IsTuningPragma reports whether the named pragma affects only performance or durability. Such settings are

@@ -30,3 +30,12 @@ func TestIgnoredPragmas(t *testing.T) {
 		}
 	}
 }
+
+func TestPragmaWithTwoEqualsSigns(t *testing.T) {
+	if got, err := Classify("PRAGMA foreign_keys==ON"); got.Verb != VerbSetForeignKeys || !got.On || err != nil {
+		t.Errorf("got %+v, %v; want foreign keys on", got, err)
+	}
+	if KeepsOrphans("PRAGMA foreign_keys==UNCHECKED") {
+		t.Error("the effect of a released record has changed")
+	}
+}
