@@ -9,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
@@ -237,21 +236,23 @@ func TestSQLClientsAreIsolated(t *testing.T) {
 	testenv.Until(t, func() bool { return strings.Contains(f.get("/v1/metrics").body, "\nkissvdb_sql_queries_running 0\n") })
 }
 
-// TestVerticalTabIsSpace checks that a vertical tab does not hide the kind of a statement. If it hid an EXPLAIN in a
-// write, the result would have operands that differ between nodes, and the followers would halt.
-func TestVerticalTabIsSpace(t *testing.T) {
+// TestLeadingVerticalTab checks that a vertical tab does not hide the kind of a write. If it hid an EXPLAIN, the
+// result would have operands that differ between nodes, and the followers would halt.
+func TestLeadingVerticalTab(t *testing.T) {
 	t.Parallel()
-	f := newOrdersFixture(t)
-	admin := headers{"X-API-Key": signingKey}
-	const explain = `"sql":" \u000bEXPLAIN DELETE FROM orders"`
-	f.do("POST", queryPath, "{"+explain+"}", admin).has(t, 200, `"opcode"`)
-	f.do("POST", execPath, "{"+explain+"}", admin).has(t, 400, "only reads")
-	f.do("POST", execPath, `{"statements":[{`+explain+`}]}`, admin).has(t, 400, "only reads")
-	f.do("POST", "/v1/tx", `{"operations":[{"op":"sql.exec",`+explain+`}]}`, admin).has(t, 400, "only reads")
+	f := newSQLFixture(t)
+	const explain = `"sql":" \u000bEXPLAIN DELETE FROM t"`
+	f.post(execPath, "{"+explain+"}").has(t, 400, "only reads")
+	f.post(execPath, `{"statements":[{"sql":"DELETE FROM t"},{`+explain+`}]}`).has(t, 400, "only reads")
+	f.tx(`{"op":"sql.exec",`+explain+`}`).has(t, 400, "only reads")
+	f.post(execPath, fmt.Sprintf(`{"transaction":%q,%s}`, f.begin("{}").id, explain)).has(t, 400, "only reads")
 
-	const script = "SELECT 1; \vALTER TABLE orders ADD amount CHECK (amount > 0); \v"
-	f.do("POST", execPath, script, admin.with("Content-Type", "application/sql")).has(t, 200, "")
+	f = newSQLFixture(t)
+	const insert = `{"sql":" \u000bINSERT INTO t VALUES (?, ' \u000b') RETURNING hex(v)","params":[7],"expect_rows":%d}`
+	f.post(execPath, fmt.Sprintf(insert, 2)).has(t, 409, "rows_mismatch")
+	f.post(execPath, fmt.Sprintf(insert, 1)).want(t, 200, `{"rows_affected":1,"last_insert_id":7,"rows":[{"hex(v)":"200B"}]}`)
 
-	listed := customer(t, 8, func(c *access.Claims) { c.SQL.Statements["list"] = " \vSELECT item FROM orders" })
-	f.do("POST", queryPath, `{"sql":"CALL list"}`, listed).has(t, 200, "hidden")
+	// Clients do not notice this pragma, so it must not take effect.
+	const pragma = `{"statements":[{"sql":"PRAGMA foreign_keys=OFF"},{"sql":" \u000bPRAGMA foreign_keys=ON"}]}`
+	f.post(execPath, pragma).has(t, 400, "PRAGMA foreign_keys")
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/internal/nocopy"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -162,11 +161,6 @@ func (x *exec) addAll(g sqlGrant, array jsontext.Value) error {
 	return nil
 }
 
-// normalizeSpace is syntax.NormalizeSpace for the bytes of a request.
-func normalizeSpace(sql []byte) []byte {
-	return nocopy.Bytes(syntax.NormalizeSpace(nocopy.String(sql)))
-}
-
 // decodeScript splits the script in text into statements. params, if present, must be an object of named
 // parameters, which all statements share.
 func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (*record.SQLExec, error) {
@@ -176,7 +170,7 @@ func decodeScript(g sqlGrant, text []byte, params jsontext.Value) (*record.SQLEx
 	if !utf8.Valid(text) {
 		return nil, wire.ErrNotUTF8(text)
 	}
-	script := syntax.Script{Text: normalizeSpace(text)}
+	script := syntax.Script{Text: text}
 	if !wire.IsNull(params) {
 		if params.Kind() != '{' {
 			return nil, wire.Unprocessable("a script takes its params by name: params must be an object")

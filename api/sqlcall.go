@@ -93,7 +93,7 @@ func (g sqlGrant) statement(text []byte, params jsontext.Value) (s sqlStatement,
 	case g.callsOnly:
 		err = g.checkUnrestricted("this SQL")
 	default:
-		s.SQLStatement, err = bindParams(normalizeSpace(text), params, g.quota)
+		s.SQLStatement, err = bindParams(text, params, g.quota)
 	}
 	return s, err
 }

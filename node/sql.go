@@ -71,7 +71,7 @@ func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
 	return s.check(ctx, x, allowed)
 }
 
-// check returns an error if x is invalid regardless of the stored data.
+// check returns an error if x is invalid regardless of the stored data. It may rewrite x.
 func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allowed) error {
 	if err := s.CheckEnabled(); err != nil {
 		return err
@@ -82,6 +82,7 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allow
 	if n := x.Len(); n == 0 || n > MaxStatements && !allowed.Reads {
 		return fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d", n, MaxStatements)
 	}
+	syntax.TrimVerticalTabs(x)
 	if err := s.queries().Validate(ctx, x, allowed); err != nil {
 		return s.fault(ctx, err)
 	}

@@ -29,7 +29,6 @@ var textProblems = map[string]string{
 	"PRAGMA foreign_keys=OFF; DELETE FROM t": `"PRAGMA"`,
 	"CALL other":                             `"CALL"`,
 	"DELETE FROM t; SELECT :_sub, ?1":        "named parameters",
-	" \vDELETE FROM t; \v":                   "",
 	"SELECT $1":                              "whose name must begin",
 }
 

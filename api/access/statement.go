@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -26,7 +25,7 @@ func (t *Token) HasStatements() bool { return t != nil && (len(t.statements) > 0
 func (t *Token) Statement(name string) *Statement { return t.statements[name] }
 
 func newStatement(name, sql string, params map[string]record.SQLValue) (*Statement, error) {
-	parts, err := splitText(name, syntax.NormalizeSpace(sql))
+	parts, err := splitText(name, sql)
 	if err != nil {
 		return nil, err
 	}

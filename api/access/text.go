@@ -43,7 +43,6 @@ type signedParams func(name string) (value record.SQLValue, ok bool)
 // ParseText checks and splits the text that has the given name in a set. A text is one query, or statements that read
 // and change rows, of which at least one writes. ParseText does not compile the statements.
 func ParseText(name, sql string) (*Text, error) {
-	sql = syntax.NormalizeSpace(sql)
 	if n := syntax.Count(sql); n == 0 || n > maxTextStatements {
 		return nil, fmt.Errorf("the text of %s must have 1 to %d statements, but has %d", name, maxTextStatements, n)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -137,11 +136,11 @@ func (s *stream) store(id int32, sql string) error {
 
 func (st *state) sql(t text) (string, error) {
 	if t.SQL != nil {
-		return syntax.NormalizeSpace(*t.SQL), nil
+		return *t.SQL, nil
 	}
 	sql, ok := st.Stored[*t.SQLID]
 	if !ok {
 		return "", fault.New(fault.NotFound, "no SQL is stored with sql_id %d", *t.SQLID)
 	}
-	return syntax.NormalizeSpace(string(sql)), nil
+	return string(sql), nil
 }

@@ -30,8 +30,6 @@ func TestWireFormat(t *testing.T) {
 		{`{"type":"describe","sql":"UPDATE t SET v = ?2 || :a || ? || :a RETURNING id, 1 AS n"}`,
 			`{"params":[{"name":null},{"name":"?2"},{"name":":a"},{"name":null}],` + cols + `,"is_explain":false,"is_readonly":false}`},
 		{`{"type":"describe","sql":"EXPLAIN DELETE FROM t"}`, `"is_explain":true,"is_readonly":true`},
-		{`{"type":"describe","sql":" \u000bEXPLAIN DELETE FROM t"}`, `"is_explain":true`},
-		{`{"type":"store_sql","sql_id":1,"sql":" \u000bEXPLAIN DELETE FROM t"},{"type":"describe","sql_id":1}`, `"is_explain":true`},
 		{`{"type":"describe","sql":"PRAGMA user_version"}`, `"cols":[{"name":"user_version"`},
 		{`{"type":"describe","sql":"BEGIN"}`, `{"params":[],"cols":[],`},
 		{`{"type":"describe","sql":"SELECT * FROM absent"}`, `no such table: absent`},

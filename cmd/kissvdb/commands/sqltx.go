@@ -231,7 +231,7 @@ func (s *Session) runSteps(ctx context.Context, statements []string, params []an
 
 // splitScript returns the statements of a text.
 func splitScript(text string) (statements []string, err error) {
-	all, err := syntax.Split(syntax.NormalizeSpace(text))
+	all, err := syntax.Split(text)
 	for _, statement := range all {
 		statements = append(statements, string(statement.SQL))
 	}

@@ -194,7 +194,7 @@ func (m *migration) encloseInSavepoint() {
 
 // upText returns the script that a file runs, and the down sections that it leaves out. Each statement keeps its offset.
 func upText(file *source) (string, spans) {
-	text, downSections := cutDownSections(syntax.NormalizeSpace(file.text))
+	text, downSections := cutDownSections(file.text)
 	if file.foreign {
 		text = endStatements(text)
 	}

@@ -80,10 +80,15 @@ func newOutline(rows []factRow) outline {
 	return o
 }
 
+// storedTokens returns the tokens of a definition that SQLite has accepted, in which a vertical tab can only be space.
+func storedTokens(sql string) []string {
+	return slices.DeleteFunc(slices.Collect(syntax.Tokens(sql)), func(token string) bool { return token == "\v" })
+}
+
 // plainWords returns the tokens of sql in a uniform spelling. SQLite accepts single and double quotes for both names and
 // strings, and an import changes them, so a quoted token counts as a string unless it is among the given names.
 func plainWords(sql string, names map[string]bool) (words []string) {
-	for token := range syntax.Tokens(sql) {
+	for _, token := range storedTokens(sql) {
 		word := syntax.TokenName(token)
 		if mark := token[:1]; !names[word] && (mark == "'" || mark == `"`) {
 			word = sqlite3.Quote(strings.ReplaceAll(syntax.Unquoted(token), mark+mark, mark))
@@ -98,7 +103,7 @@ func plainWords(sql string, names map[string]bool) (words []string) {
 func tableClauses(sql string, words []string) (clauses []string) {
 	// tokens has the same indexes as words. It keeps the quotes of names, so a quoted name never equals a keyword.
 	var tokens []string
-	for token := range syntax.Tokens(sql) {
+	for _, token := range storedTokens(sql) {
 		tokens = append(tokens, syntax.FoldName(token))
 	}
 	var column string // the first word of the current column or constraint

@@ -62,7 +62,6 @@ func TestRebuildKeepsRows(t *testing.T) {
 		"keys off":    keysOff + rebuildP,
 		"deferred":    "PRAGMA defer_foreign_keys=ON;" + rebuildP,
 		"Drizzle":     keysOff + rebuildC("p REFERENCES p ON DELETE CASCADE, x") + "PRAGMA foreign_keys=ON;" + rebuildP,
-		"odd space":   keysOff + "PRAGMA \vforeign_keys= \vON; \v" + rebuildP,
 		"twice":       rebuildP + rebuildP,
 		"savepoints":  "SAVEPOINT a;" + dropP + "ROLLBACK TO a;" + rebuildP + "RELEASE a",
 		"quoted":      createNew + "INSERT INTO `NEW_P` SELECT * FROM main.[p]; DROP TABLE IF EXISTS 'P';" + renameNew,

@@ -45,7 +45,7 @@ func (l *lexer) skip() {
 			length = 2 + endOf(rest[2:], "*/")
 		case strings.HasPrefix(rest, "\ufeff"):
 			length = len("\ufeff")
-		case !strings.ContainsRune(spaces, rune(rest[0])):
+		case !strings.ContainsRune(" \t\r\n\f", rune(rest[0])):
 			return
 		}
 		l.at += length

@@ -6,11 +6,11 @@ import (
 )
 
 // A Scanner reads the tokens of a text, without space and comments. A copy of a Scanner continues independently, and
-// so serves to look ahead. Scanner and Tokens call NormalizeSpace, so apply must not use them for released formats.
+// so serves to look ahead.
 type Scanner struct{ l lexer }
 
 // NewScanner returns a Scanner at the start of sql.
-func NewScanner(sql string) Scanner { return Scanner{lexer{text: NormalizeSpace(sql)}} }
+func NewScanner(sql string) Scanner { return Scanner{lexer{text: sql}} }
 
 // Next consumes a token and returns it as it is written. It returns "" at the end of the text.
 func (s *Scanner) Next() string {
@@ -42,7 +42,7 @@ func (s *Scanner) Offset() int { return s.l.at }
 // Tokens yields the tokens of a text as they are written, without space and comments.
 func Tokens(sql string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		l := lexer{text: NormalizeSpace(sql)}
+		l := lexer{text: sql}
 		for kind, token := l.next(); kind != tokenEnd && yield(token); {
 			kind, token = l.next()
 		}

@@ -3,29 +3,39 @@ package syntax
 import (
 	"strings"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
-// spaces has the characters with which white space can begin.
-const spaces = " \t\r\n\f"
-
-// NormalizeSpace replaces each vertical tab that SQLite reads as white space with a space. The length of sql stays the
-// same, and so do the tokens that SQLite finds in it.
+// TrimVerticalTabs removes the vertical tabs that hide the first word of a statement in x, and the text before them.
 //
-// SQLite accepts a vertical tab after other white space, but the lexer returns it as a token, which would hide the kind of a
-// statement. The lexer cannot change, because apply uses it for the records of released formats. A client's text must
-// therefore pass through NormalizeSpace before it is inspected or logged.
-func NormalizeSpace(sql string) string {
-	if !strings.Contains(sql, "\v") {
-		return sql
-	}
-	normal := []byte(sql)
-	l := lexer{text: sql}
-	for kind, token := l.next(); kind != tokenEnd; kind, token = l.next() {
-		at := l.at - len(token)
-		if token == "\v" && at > 0 && strings.IndexByte(spaces, normal[at-1]) >= 0 {
-			normal[at] = ' '
+// SQLite skips a vertical tab that follows other white space, but FirstWord stops there. Apply needs the first word to keep
+// the nodes equal, and FirstWord cannot change for the records of released formats. Such a tab must therefore not reach
+// the log.
+func TrimVerticalTabs(x *record.SQLExec) {
+	for _, s := range x.All {
+		if endOfLeadingTabs(nocopy.String(s.SQL)) > 0 {
+			x.Rewrite(false, withoutLeadingTabs)
+			return
 		}
 	}
-	return nocopy.String(normal)
+}
+
+func withoutLeadingTabs(s record.SQLStatement) record.SQLStatement {
+	s.SQL = s.SQL[endOfLeadingTabs(nocopy.String(s.SQL)):]
+	return s
+}
+
+// endOfLeadingTabs returns the offset after the last vertical tab that SQLite skips before a statement, or 0.
+func endOfLeadingTabs(sql string) (end int) {
+	l := lexer{text: sql}
+	for {
+		_, token := l.next()
+		switch at := l.at - len(token); {
+		case token == "\v" && at > 0 && strings.ContainsRune(" \t\r\n\f\v", rune(sql[at-1])):
+			end = l.at
+		case token != ";":
+			return end
+		}
+	}
 }

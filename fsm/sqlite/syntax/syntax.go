@@ -3,7 +3,7 @@
 // not change.
 //
 //	lex.go        tokens
-//	space.go      white space that the lexer does not know
+//	space.go      vertical tabs before a statement
 //	scanner.go    tokens for other packages
 //	script.go     the statements of a script
 //	position.go   the offsets of statements and comments

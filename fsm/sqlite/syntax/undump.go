@@ -127,7 +127,6 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 			create = strings.ReplaceAll(Unquoted(word), "''", "'")
 		}
 	}
-	create = NormalizeSpace(create)
 	args := lexer{text: create}
 	var words [5]string
 	for i := range words {

@@ -95,7 +95,6 @@ func (s *scriptReader) split() error {
 			(len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
 			continue
 		}
-		part = []byte(syntax.NormalizeSpace(string(part)))
 		found, err := syntax.Split(string(part) + "\n;" + sentinel)
 		last := len(found) - 1
 		if err == nil && last >= 0 && string(found[last].SQL) == sentinel &&
