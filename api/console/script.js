@@ -78,7 +78,7 @@ function unquote(name) {
  *  @type {(tokens: string[]) => {name: string, on: boolean}} */
 export function setting(tokens) {
   const rest = tokens[0] === 'pragma' ? tokens.slice(tokens[2] === '.' ? 3 : 1) : [];
-  // A value may follow a second equals sign, and a plus sign.
+  // SQLite also accepts == in place of =, and a plus sign before the value.
   const [name, , value] = rest.filter((token, i) => i < 2 || !['=', '+'].includes(token)).map(unquote);
   if (value === undefined) return { name: '', on: false };
   const number = /^\d/.test(value) ? parseInt(value) : 0;

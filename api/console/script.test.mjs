@@ -7,7 +7,7 @@ const read = path => readFileSync(new URL(path, import.meta.url), 'utf8');
 // Without a package.json, Node would not load the file as a module.
 const moduleURL = source => `data:text/javascript,${encodeURIComponent(source)}`;
 const scriptURL = moduleURL(read('script.js'));
-const { beginsWithQuery, control, destructive, endsWithRows, statements, steps, tableChange } = await import(scriptURL);
+const { beginsWithQuery, control, destructive, endsWithRows, setting, statements, steps, tableChange } = await import(scriptURL);
 const { FailedCopies } = await import(moduleURL(read('copies.js')
   .replace("'./script.js';", `"${scriptURL}";`)
   .replace("'./i18n.js'", `"${moduleURL('export const t = String;')}"`)));
@@ -15,6 +15,11 @@ const { FailedCopies } = await import(moduleURL(read('copies.js')
 for (const { sql, ...want } of JSON.parse(read('../client/testdata/transaction_control.json'))) {
   const got = [...statements(sql)].map(({ tokens }) => control(tokens));
   deepEqual({ sql, got }, { sql, got: [want] });
+}
+
+for (const [value, on] of [['=ON', true], ['==ON', true], ['(+1)', true], ['== off', false]]) {
+  const [{ tokens }] = statements(`PRAGMA foreign_keys${value}`);
+  deepEqual(setting(tokens), { name: 'foreign_keys', on }, value);
 }
 
 // The node gets an invalid statement together with its neighbors, so none of them takes effect.

@@ -52,7 +52,7 @@ class Statement:
     def pragma(self) -> tuple[str, str]:
         """Return the name of a pragma and the first token of its value, if it has one."""
         rest = self.head[3:] if self.head[2:3] == (".",) else self.head[1:]
-        # A value may follow a second equals sign, and a plus sign.
+        # SQLite also accepts == in place of =, and a plus sign before the value.
         values = (word for word in rest[2:] if word not in ("=", "+"))
         name, value = rest[0] if rest else "", next(values, "")
         if not value:
