@@ -70,7 +70,6 @@ var (
 	errSeveral     = refuse("there is more behind the end of the statement")
 	errNestedBegin = refuse("the previous BEGIN has no COMMIT")
 	errNoBegin     = refuse("there is no matching BEGIN")
-	errTwoEquals   = refuse("write PRAGMA foreign_keys=ON with one equals sign")
 )
 
 // add sets the action of the next statement, or returns why it is refused.
@@ -158,9 +157,6 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 		return p.set(s, record.SQLSkip)
 	case value == "":
 		p.script = p.script || p.multi // Only a script can return the rows of a pragma.
-	case name == "foreign_keys" && isOn(value) && hasTwoEquals(nocopy.String(s.SQL)):
-		// The commands of 0.9.0 forward this spelling but read it as OFF, so they would not guard a later DROP TABLE.
-		return errTwoEquals
 	case name == "foreign_keys" && (lasts || isOn(value)):
 		return p.set(s, p.foreignKeys(isOn(value)))
 	case name == "defer_foreign_keys" && !isOn(value), name == "legacy_alter_table" && !isOn(value):

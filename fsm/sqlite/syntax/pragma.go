@@ -19,23 +19,10 @@ func parsePragma(sql string) (name, value string) {
 // quoted string is returned as "0", which is how SQLite interprets it.
 func (l *lexer) pragma() (name, value string) {
 	name, mark := l.pragmaName()
-	if l.repeatsEquals(mark) {
+	if mark == "=" && strings.HasPrefix(l.text[l.at:], "=") {
 		l.at++ // SQLite reads == as =.
 	}
 	return name, l.pragmaValue(mark)
-}
-
-// repeatsEquals reports whether mark, the last token, begins the operator ==.
-func (l *lexer) repeatsEquals(mark string) bool {
-	return mark == "=" && strings.HasPrefix(l.text[l.at:], "=")
-}
-
-// hasTwoEquals reports whether the pragma in sql sets its value with ==.
-func hasTwoEquals(sql string) bool {
-	l := lexer{text: sql}
-	l.next()
-	_, mark := l.pragmaName()
-	return l.repeatsEquals(mark)
 }
 
 // pragmaName consumes the name of a pragma and the token that follows it. The name is in lower case.

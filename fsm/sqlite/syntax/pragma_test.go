@@ -2,7 +2,6 @@ package syntax
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"testing"
 
@@ -35,12 +34,6 @@ func TestIgnoredPragmas(t *testing.T) {
 func TestPragmaWithTwoEqualsSigns(t *testing.T) {
 	if got, err := Classify("PRAGMA foreign_keys==ON"); got.Verb != VerbSetForeignKeys || !got.On || err != nil {
 		t.Errorf("got %+v, %v; want foreign keys on", got, err)
-	}
-	for value, want := range map[string]error{"OFF": nil, "ON": errTwoEquals} {
-		x := record.NewSQLExec(record.SQLStatement{SQL: []byte("PRAGMA foreign_keys==" + value)})
-		if err := Plan(x, true); !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", value, err, want)
-		}
 	}
 	if KeepsOrphans("PRAGMA foreign_keys==UNCHECKED") {
 		t.Error("the effect of a released record has changed")
