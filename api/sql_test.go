@@ -242,10 +242,11 @@ func TestLeadingVerticalTab(t *testing.T) {
 	t.Parallel()
 	f := newSQLFixture(t)
 	const explain = `"sql":" \u000bEXPLAIN DELETE FROM t"`
-	f.post(execPath, "{"+explain+"}").has(t, 400, "only reads")
-	f.post(execPath, `{"statements":[{"sql":"DELETE FROM t"},{`+explain+`}]}`).has(t, 400, "only reads")
-	f.tx(`{"op":"sql.exec",`+explain+`}`).has(t, 400, "only reads")
-	f.post(execPath, fmt.Sprintf(`{"transaction":%q,%s}`, f.begin("{}").id, explain)).has(t, 400, "only reads")
+	const noOperands = `"opcode":"Init","p1":null`
+	f.post(execPath, "{"+explain+"}").has(t, 200, noOperands)
+	f.post(execPath, `{"statements":[{"sql":"DELETE FROM t"},{`+explain+`}]}`).has(t, 200, noOperands)
+	f.tx(`{"op":"sql.exec",`+explain+`}`).has(t, 200, noOperands)
+	f.post(execPath, fmt.Sprintf(`{"transaction":%q,%s}`, f.begin("{}").id, explain)).has(t, 200, noOperands)
 
 	f = newSQLFixture(t)
 	const insert = `{"sql":" \u000bINSERT INTO t VALUES (?, ' \u000b') RETURNING hex(v)","params":[7],"expect_rows":%d}`

@@ -82,10 +82,11 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allow
 	if n := x.Len(); n == 0 || n > MaxStatements && !allowed.Reads {
 		return fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d", n, MaxStatements)
 	}
-	syntax.TrimVerticalTabs(x)
 	if err := s.queries().Validate(ctx, x, allowed); err != nil {
 		return s.fault(ctx, err)
 	}
+	// Trimming comes last, so that it does not change which statements are accepted.
+	syntax.TrimVerticalTabs(x)
 	return nil
 }
 

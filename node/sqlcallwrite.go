@@ -115,6 +115,7 @@ func (c *callWrite) prepare(ctx context.Context, lookUp func(context.Context, *S
 		own.Add(s)
 	}
 	c.attempt.text, c.exec = text, guarded
+	// check has nothing to rewrite here, because each statement of a set begins with its verb.
 	return c.s.check(ctx, own, sqlite.Allowed{Reads: own.Len() > 1})
 }
 

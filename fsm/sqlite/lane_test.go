@@ -100,6 +100,7 @@ func TestLaneQuerySetsNoPragma(t *testing.T) {
 	}
 	for _, name := range []string{"user_version", "application_id", "defer_foreign_keys"} {
 		for _, form := range []string{
+			"PRAGMA \v%s=''", "PRAGMA %s \v=''", "PRAGMA main \v. \v%s('')",
 			"PRAGMA %s=0", "PRAGMA %s=''", `pragma main."%s"([])`, "EXPLAIN PRAGMA %s==``", `SELECT 1; PRAGMA %s=""`,
 		} {
 			if err := s.w.c.db.Exec("PRAGMA " + name + "=1"); err != nil {

@@ -49,9 +49,9 @@ func (l *lexer) pragmaValue(mark string) (value string) {
 }
 
 // SetsPragma reports whether any statement in sql, including an EXPLAIN, assigns a value to the named
-// pragma.
+// pragma. A vertical tab counts as space, because SQLite may skip it.
 func SetsPragma(sql, name string) bool {
-	l := lexer{text: sql}
+	l := lexer{text: strings.ReplaceAll(sql, "\v", " ")}
 	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
 		if !strings.EqualFold(word, "PRAGMA") {
 			continue
