@@ -262,3 +262,15 @@ func TestMisplacedSQLTransactionIsRefused(t *testing.T) {
 	}
 	f.post("/v1/sql/exec", `{"span_id":"`+tx.id+`",`+insert+`}`).has(t, 200, "")
 }
+
+// TestRefusedWriteSetsNoPragma sends a pragma behind a statement that can be compiled only at apply. SQLite would set the
+// pragma while it compiles it, whereas a node that later rebuilds the transaction skips the refused record.
+func TestRefusedWriteSetsNoPragma(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	tx := f.begin("{}")
+	tx.exec("PRAGMA defer_foreign_keys=ON").has(t, 200, "")
+	const statements = `{"sql":"CREATE TABLE n(x)"},{"sql":"INSERT INTO n VALUES (1); PRAGMA defer_foreign_keys=''"},` +
+		`{"sql":"PRAGMA user_version=7"}`
+	f.post(execPath, fmt.Sprintf(`{"transaction":%q,"statements":[%s]}`, tx.id, statements)).has(t, 400, "statement 2")
+	tx.query("PRAGMA defer_foreign_keys").has(t, 200, `"defer_foreign_keys":1`)
+}

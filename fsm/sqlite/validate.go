@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // Allowed selects what Validate accepts in addition to ordinary writes.
@@ -25,6 +26,11 @@ type Allowed struct {
 // because earlier writes may still be in flight. The error is a *fault.Error, ctx.Err(), or a local
 // failure.
 func (q *Queries) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed) error {
+	if x.IsScript() && allowed.Temporary {
+		if err := checkDeferralIsPlanned(x); err != nil {
+			return err
+		}
+	}
 	v := validation{q: q, script: x.IsScript(), allowed: allowed}
 	defer v.close()
 	for i, statement := range x.All {
@@ -48,6 +54,19 @@ func (q *Queries) Validate(ctx context.Context, x *record.SQLExec, allowed Allow
 			return syntax.RefuseStatement(i, statement.SQL, "%s", f.Message)
 		}
 		return fault.InOperation(f, i)
+	}
+	return nil
+}
+
+// checkDeferralIsPlanned refuses a script that would pass an assignment to defer_foreign_keys to SQLite. SQLite sets this
+// pragma during compilation, so even a refused record could change it, and the nodes that rebuild an open transaction
+// without that record would differ. The check reads the text, because not every statement can be compiled before apply.
+func checkDeferralIsPlanned(x *record.SQLExec) error {
+	const pragma = "defer_foreign_keys"
+	for i, s := range x.All {
+		if s.Action == record.SQLRun && syntax.SetsPragma(nocopy.String(s.SQL), pragma) {
+			return syntax.RefuseStatement(i, s.SQL, "PRAGMA %s must be a statement of its own, with ordinary spaces", pragma)
+		}
 	}
 	return nil
 }
