@@ -18,7 +18,7 @@ import (
 // Allowed selects what Validate accepts in addition to ordinary writes.
 type Allowed struct {
 	Reads     bool // accept statements that only read
-	Temporary bool // accept statements that use temporary objects
+	Temporary bool // accept statements that use temporary objects, as an open transaction does
 }
 
 // Validate rejects statements that cannot run on any database: invalid SQL, several statements in one text,
@@ -58,14 +58,16 @@ func (q *Queries) Validate(ctx context.Context, x *record.SQLExec, allowed Allow
 	return nil
 }
 
-// checkDeferralIsPlanned refuses a script that would pass an assignment to defer_foreign_keys to SQLite. SQLite sets this
-// pragma during compilation, so even a refused record could change it, and the nodes that rebuild an open transaction
-// without that record would differ. The check reads the text, because not every statement can be compiled before apply.
+// checkDeferralIsPlanned refuses a script of an open transaction that would pass an assignment to defer_foreign_keys to
+// SQLite. Apply lets an empty value pass (see authorizer.sets), and SQLite sets this pragma during compilation. Even a refused
+// record could therefore change it, and a node that rebuilds the transaction without that record would differ. The check
+// reads the text, because not every statement can be compiled before apply.
 func checkDeferralIsPlanned(x *record.SQLExec) error {
 	const pragma = "defer_foreign_keys"
 	for i, s := range x.All {
 		if s.Action == record.SQLRun && syntax.SetsPragma(nocopy.String(s.SQL), pragma) {
-			return syntax.RefuseStatement(i, s.SQL, "PRAGMA %s must be a statement of its own, with ordinary spaces", pragma)
+			return syntax.RefuseStatement(i, s.SQL,
+				"PRAGMA %s can be set only by a statement of its own, with nothing before it and no vertical tab", pragma)
 		}
 	}
 	return nil
