@@ -12,7 +12,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/internal/nocopy"
 )
 
 // Allowed selects what Validate accepts in addition to ordinary writes.
@@ -65,7 +64,7 @@ func (q *Queries) Validate(ctx context.Context, x *record.SQLExec, allowed Allow
 func checkDeferralIsPlanned(x *record.SQLExec) error {
 	const pragma = "defer_foreign_keys"
 	for i, s := range x.All {
-		if s.Action == record.SQLRun && syntax.SetsPragma(nocopy.String(s.SQL), pragma) {
+		if s.Action == record.SQLRun && syntax.SetsPragma(string(s.SQL), pragma) {
 			return syntax.RefuseStatement(i, s.SQL,
 				"PRAGMA %s can be set only by a statement of its own, with nothing before it and no vertical tab", pragma)
 		}
