@@ -1,7 +1,9 @@
 package commands
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
 )
@@ -168,7 +171,15 @@ func TestDevDies(t *testing.T) {
 	dev.Env = append(os.Environ(), asProgram+"=1")
 	var stdout output
 	dev.Stdout, dev.Stderr = &stdout, &stdout
-	if err := dev.Start(); err != nil {
+	// A stopping node closes its port before it has finished writing. The nodes inherit this pipe, which ends only once
+	// all of them have exited.
+	exits, inherited, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer exits.Close()
+	dev.ExtraFiles = []*os.File{inherited}
+	if err := errors.Join(dev.Start(), inherited.Close()); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "greeting", func() bool { return strings.Contains(stdout.String(), "Ctrl-C stops") })
@@ -179,6 +190,12 @@ func TestDevDies(t *testing.T) {
 	defer os.Remove(devRecordPath(fmt.Sprint(port)))
 	for i := range int64(2) {
 		testenv.Eventually(t, "end of the children", func() bool { return !portOpen(fmt.Sprint(port + i*devPortStep)) })
+	}
+	if err := exits.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadAll(exits); err != nil {
+		t.Fatalf("the nodes have not exited: %v", err)
 	}
 }
 
