@@ -1,4 +1,4 @@
-// Package child runs child processes that end when this process does, even if it is killed.
+// Package child runs child processes that end when this process does. On Linux, they also end if it is killed.
 package child
 
 import (

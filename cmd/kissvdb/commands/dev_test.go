@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -166,6 +167,9 @@ func paste(t *testing.T, command string) (log *output, end func()) {
 
 // TestDevDies checks that the nodes exit when their parent process is killed.
 func TestDevDies(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux signals the children of a killed process")
+	}
 	port := freePorts(t, 3)
 	dev := exec.Command(os.Args[0], "dev", "--data-dir", t.TempDir(), "--port", fmt.Sprint(port), "--nodes", "2")
 	dev.Env = append(os.Environ(), asProgram+"=1")
@@ -182,6 +186,7 @@ func TestDevDies(t *testing.T) {
 	if err := errors.Join(dev.Start(), inherited.Close()); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = dev.Process.Kill() }) // This fails if the test has come far enough to kill the process.
 	testenv.Eventually(t, "greeting", func() bool { return strings.Contains(stdout.String(), "Ctrl-C stops") })
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
