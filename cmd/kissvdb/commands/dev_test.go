@@ -186,7 +186,7 @@ func TestDevDies(t *testing.T) {
 	if err := errors.Join(dev.Start(), inherited.Close()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = dev.Process.Kill() }) // This fails if the test has come far enough to kill the process.
+	t.Cleanup(func() { _ = dev.Process.Kill() }) // The error only reports that the process has already exited.
 	testenv.Eventually(t, "greeting", func() bool { return strings.Contains(stdout.String(), "Ctrl-C stops") })
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
