@@ -309,14 +309,8 @@ func TestQuestionOverTheLimitIgnoresWeightAndDefaultLanguage(t *testing.T) {
 func TestGatesAreChargedToTheirCallers(t *testing.T) {
 	t.Parallel()
 	f := newGateFixture(t, nil)
-	f.setGate("SELECT sum(length(hex(zeroblob(100000 + value % 2)))) > 0 AS filter FROM generate_series(1, 200)")
-	limiter, tokens := f.server.router.limiter, f.server.router.visitors.tokens
-	for i := 0; limiter.TimeOwed(tokens.Crowd(), access.Requests) == 0; i++ {
-		if i == 250 {
-			t.Fatal("the gates of different addresses do not add up")
-		}
-		f.send(gatedReads[0], from(fmt.Sprint("192.0.2.", i))).contains(t, "Rinse")
-	}
+	f.setGate("SELECT (" + busyQuery + ") > 0 AS filter")
+	f.wantTimeOfVisitorsToAddUp(func(visitor headers) { f.send(gatedReads[0], visitor).contains(t, "Rinse") })
 }
 
 func TestGateOfAVisitorEnds(t *testing.T) {

@@ -23,6 +23,10 @@ import (
 const (
 	callTotal  = `{"sql":"CALL total"}`
 	manyPerSec = 1e6
+
+	// busyQuery takes several times as long as freeTime, so that it is charged. It stays far below the second after which a
+	// visitor's read ends, even with the race detector on a busy machine.
+	busyQuery = "SELECT sum(length(hex(zeroblob(100000 + value % 2)))) FROM generate_series(1, 40)"
 )
 
 // newPublicFixture returns a server with the public set "site". The tests act as its proxy.
@@ -42,7 +46,7 @@ func newPublicFixture(t *testing.T, change func(*Config)) *fixture {
 		INSERT INTO kissvdb_statements VALUES
 			('site', 'total', 'SELECT count(*) n FROM votes'),
 			('site', 'numbers', 'SELECT value FROM generate_series(1, :n)'),
-			('site', 'busy', 'SELECT sum(length(hex(zeroblob(100000 + value % 2)))) FROM generate_series(1, :n)'),
+			('site', 'busy', '` + busyQuery + `'),
 			('site', 'vote', 'INSERT INTO votes VALUES (1) RETURNING voter'),
 			('site', 'disguised', 'WITH one AS (SELECT 1) INSERT INTO votes SELECT * FROM one'),
 			('site', 'both', 'SELECT 1; DELETE FROM votes'),
@@ -214,16 +218,25 @@ func TestVisitorsGetNoUnlimitedQuery(t *testing.T) {
 	f.do("POST", queryPath, `{"sql":"CALL numbers","params":{"n":100000}}`, lines).has(t, 400, "SQLITE_TOOBIG")
 }
 
+// wantTimeOfVisitorsToAddUp calls read, each time for another address, until the common account of visitors is overdrawn.
+func (f *fixture) wantTimeOfVisitorsToAddUp(read func(visitor headers)) {
+	f.t.Helper()
+	const maxReads = 2500
+	limiter, crowd := f.server.router.limiter, f.server.router.visitors.tokens.Crowd()
+	for i := 0; limiter.TimeOwed(crowd, access.Requests) == 0; i++ {
+		if i == maxReads {
+			f.t.Fatal("the reads of different addresses do not add up")
+		}
+		read(from(fmt.Sprintf("2001:db8:%x::1", i)))
+	}
+}
+
 func TestVisitorsShareOneAllowanceOfTime(t *testing.T) {
 	t.Parallel()
 	f := newPublicFixture(t, nil)
-	limiter, crowd := f.server.router.limiter, f.server.router.visitors.tokens.Crowd()
-	for i := 0; limiter.TimeOwed(crowd, access.Requests) == 0; i++ {
-		if i == 250 {
-			t.Fatal("the queries of different addresses do not add up")
-		}
-		f.do("POST", queryPath, `{"sql":"CALL busy","params":{"n":200}}`, from(fmt.Sprint("192.0.2.", i))).contains(t, "rows")
-	}
+	f.wantTimeOfVisitorsToAddUp(func(visitor headers) {
+		f.do("POST", queryPath, `{"sql":"CALL busy"}`, visitor).contains(t, "rows")
+	})
 }
 
 func TestVisitorsAreRefusedBehindALongBacklog(t *testing.T) {
