@@ -21,12 +21,16 @@ import (
 // depends on -duration and -keys, not on b.N: use -benchtime 1x.
 var duration = flag.Duration("duration", 2*time.Second, "how long a benchmark applies a load")
 
+// indexTimeout is how long a benchmark waits for a node to index its vectors. On a slow machine, that takes longer
+// than the minute for which tests wait.
+const indexTimeout = 10 * time.Minute
+
 // benchConfig returns the configuration of a workload that is sent to the leader.
 func benchConfig(op string, clients int, urls ...string) bench.Config {
 	return bench.Config{
 		Endpoints: urls, Op: op, To: bench.ToLeader, Clients: clients,
 		WarmUp: 500 * time.Millisecond, Duration: *duration, Keys: *keys, ValueBytes: 256,
-		Vectors: bench.Vectors{Collection: "bench", Dim: backupDim, Batch: 256, Base64: true, Settle: 10 * time.Minute, K: 10, Selectivity: 1},
+		Vectors: bench.Vectors{Collection: "bench", Dim: backupDim, Batch: 256, Base64: true, Settle: indexTimeout, K: 10, Selectivity: 1},
 	}
 }
 
@@ -154,12 +158,7 @@ func BenchmarkMemory(b *testing.B) {
 					}
 					post(m, "/v1/tx", map[string]any{"operations": operations})
 				}
-				c.WaitFor("the index", func() error {
-					if d := m.Describe("c"); d.Unindexed > 0 {
-						return fmt.Errorf("%+v", d)
-					}
-					return nil
-				})
+				awaitIndex(b, m, "c")
 				debug.FreeOSMemory()
 				// It takes a second garbage collection to empty the sync.Pools.
 				debug.FreeOSMemory()
@@ -168,6 +167,18 @@ func BenchmarkMemory(b *testing.B) {
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(float64(resident[1]-resident[0])/float64(kind.items), "B/item")
 		})
+	}
+}
+
+// awaitIndex waits until m has indexed all vectors of the collection.
+func awaitIndex(b *testing.B, m *harness.Member, collection string) {
+	b.Helper()
+	deadline := time.Now().Add(indexTimeout)
+	for d := m.Describe(collection); d.Unindexed > 0; d = m.Describe(collection) {
+		if time.Now().After(deadline) {
+			b.Fatalf("waited %s for the index: %+v", indexTimeout, d)
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
