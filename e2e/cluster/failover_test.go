@@ -197,7 +197,7 @@ func TestFailoverStop(t *testing.T) {
 // partitioned from all other nodes.
 func TestFailoverCut(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, 3, productionTimeouts)
+	c := harness.Start(t, 3, harness.Options{Hooks: harness.ProductionTimeout})
 	var all outages
 	for range *trials {
 		leader, followers := c.Roles()

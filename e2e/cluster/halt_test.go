@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/e2e/harness"
 	"github.com/kissvdb/kissvdb/fsm"
@@ -36,21 +37,17 @@ func (m faultyMachine) Apply(index, term uint64, entry []byte) ([][]byte, error)
 }
 
 // startFaulty starts a cluster with a table t and a vector collection v. To make a node faulty, store its
-// id in the returned value.
-func startFaulty(t *testing.T, nodes int) (*harness.Cluster, *atomic.Value) {
-	t.Helper()
-	return startFaultyKeeping(t, nodes, 0)
-}
-
-// startFaultyKeeping is like startFaulty, but sets node.Hooks.TrailingLogs.
-func startFaultyKeeping(t *testing.T, nodes int, trailingLogs uint64) (*harness.Cluster, *atomic.Value) {
+// id in the returned value. The functions in changes adjust the hooks further.
+func startFaulty(t *testing.T, nodes int, changes ...func(id string, h *node.Hooks)) (*harness.Cluster, *atomic.Value) {
 	t.Helper()
 	faulty := &atomic.Value{}
 	c := harness.Start(t, nodes, harness.Options{
 		Node: func(cfg *node.Config) { cfg.SQL.Open = true },
 		Hooks: func(id string, h *node.Hooks) {
-			h.TrailingLogs = trailingLogs
 			h.Machine = func(store *fsm.FSM) replication.StateMachine { return faultyMachine{store, id, faulty} }
+			for _, change := range changes {
+				change(id, h)
+			}
 		},
 	})
 	leader := c.Leader()
@@ -188,7 +185,7 @@ func TestNewcomerSkipsTheLog(t *testing.T) {
 
 func newcomerSkipsTheLog(t *testing.T, trailingLogs uint64) {
 	t.Parallel()
-	c, faulty := startFaultyKeeping(t, 3, trailingLogs)
+	c, faulty := startFaulty(t, 3, func(_ string, h *node.Hooks) { h.TrailingLogs = trailingLogs })
 	leader, followers := c.Roles()
 	m := followers[0]
 	faulty.Store(m.ID)
@@ -264,7 +261,14 @@ func TestHaltedNodeIsRebuiltByLaterMembers(t *testing.T) {
 // although replaying the log would no longer produce the leader's version.
 func TestDifferingLeaderStopsWrites(t *testing.T) {
 	t.Parallel()
-	c, faulty := startFaulty(t, 3)
+	var restarted atomic.Bool
+	c, faulty := startFaulty(t, 3, func(_ string, h *node.Hooks) {
+		// After its restart, the former leader serves a backup only when it has found no leader for two election
+		// timeouts, and a request waits for only five seconds.
+		if restarted.Load() {
+			h.Heartbeat = time.Second
+		}
+	})
 	leader, followers := c.Roles()
 	leader.SetRemoved(true)
 	faulty.Store(leader.ID)
@@ -280,6 +284,7 @@ func TestDifferingLeaderStopsWrites(t *testing.T) {
 	})
 	command(leader, false, "keeps its data", "cluster", "rebuild", followers[0].ID)
 	faulty.Store("")
+	restarted.Store(true)
 	for _, m := range c.Members() {
 		m.Kill()
 		m.Restart()

@@ -17,7 +17,7 @@ import (
 // unaffected.
 func TestGarbageOnPeerPort(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, 3, productionTimeouts)
+	c := harness.Start(t, 3, harness.Options{Hooks: harness.ProductionTimeout})
 	noise := make([]byte, 8<<10)
 	rand.Read(noise)
 	harness.InOneTerm(t, c.Members()[0].Client, func() error {
@@ -51,7 +51,7 @@ func isTimeout(err error) bool {
 // claims to be a member, and that it does not disrupt the cluster.
 func TestForeignNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	ours := harness.Start(t, 3, productionTimeouts)
+	ours := harness.Start(t, 3, harness.Options{Hooks: harness.ProductionTimeout})
 	theirs := harness.Start(t, 1)
 	stranger := theirs.Leader()
 	stranger.MustSet("k", "theirs")
@@ -126,6 +126,3 @@ func TestManyConnectionsOnPeerPort(t *testing.T) {
 		c.WaitApplied(c.Leader().MustSet("k", fmt.Sprint(i)))
 	}
 }
-
-// productionTimeouts selects the default Raft timeouts, for tests that count elections.
-var productionTimeouts = harness.Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}

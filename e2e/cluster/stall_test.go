@@ -22,9 +22,8 @@ func TestStallingDisks(t *testing.T) {
 	t.Parallel()
 	const period, stall = 2 * time.Second, 700 * time.Millisecond
 	var stalling atomic.Bool
-	c := harness.Start(t, 3, harness.Options{Hooks: func(_ string, h *node.Hooks) {
-		// Use the production default.
-		h.Heartbeat = 0
+	c := harness.Start(t, 3, harness.Options{Hooks: func(id string, h *node.Hooks) {
+		harness.ProductionTimeout(id, h)
 		h.Failpoint = func(p failpoint.Point) error {
 			into := time.Duration(time.Now().UnixNano()) % period
 			if p.Name == failpoint.BeforeAppend && stalling.Load() && into < stall {

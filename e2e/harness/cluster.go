@@ -38,6 +38,13 @@ type Member struct {
 	removed bool
 }
 
+// electionTimeout applies unless Options.Hooks changes it. A leader steps down if it has not reached a majority for this
+// long, so the timeout must outlast the stalls of a busy machine, or the members would change roles during a test.
+//
+// A leader that a test stops or cuts off is still replaced quickly, because package failover does not wait for the
+// timeout. However, a leader that is cut off regards itself as the leader until the timeout has passed.
+const electionTimeout = 5 * time.Second
+
 // Start bootstraps a cluster of n members and waits until it has a leader. At the end of t it
 // heals the network, compares all running members and stops them.
 func Start(t testing.TB, n int, options ...Options) *Cluster {
@@ -61,9 +68,7 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 		}
 	}
 	o.Hooks = func(id string, h *node.Hooks) {
-		// A leader steps down if it has not reached a majority within this timeout. With a shorter timeout,
-		// the load of the parallel tests would make leaders step down.
-		h.Heartbeat = time.Second
+		h.Heartbeat = electionTimeout
 		if own.Hooks != nil {
 			own.Hooks(id, h)
 		}

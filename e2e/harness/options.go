@@ -25,6 +25,9 @@ func SmallLogs(changes ...func(*node.Config)) Options {
 // SnapshotEntries is the number of log entries between snapshots under SmallLogs.
 const SnapshotEntries = 50
 
+// ProductionTimeout selects the election timeout of a real node. It is for tests that count or measure elections.
+func ProductionTimeout(_ string, h *node.Hooks) { h.Heartbeat = 0 }
+
 // QuicklyStale makes nodes stale after one second instead of ten.
 func QuicklyStale(_ string, h *node.Hooks) { h.StaleAfter = time.Second }
 
